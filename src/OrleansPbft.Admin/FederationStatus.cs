@@ -52,18 +52,17 @@ internal static class FederationStatus
             .OrderDescending()
             .ToArray();
         var view = new View(views[Math.Min(size.MaxFaulty, views.Length - 1)]);
-        return new()
-        {
-            ClusterId = configuration.Membership.ClusterId.ToString(),
-            N = size.Replicas,
-            F = size.MaxFaulty,
-            Quorum = size.Quorum,
-            Service = configuration.AllServices,
-            Epoch = configuration.Epoch,
-            View = view.Number,
-            Primary = size.PrimaryOf(view).Index,
-            Replicas = [.. answers.Select(DescribeReplica)],
-        };
+        return new(
+            configuration.Membership.ClusterId.ToString(),
+            N: size.Replicas,
+            F: size.MaxFaulty,
+            size.Quorum,
+            Service: configuration.AllServices,
+            view.Number,
+            Primary: size.PrimaryOf(view).Index,
+            Replicas: [.. answers.Select(DescribeReplica)],
+            configuration.Epoch
+        );
 
         ReplicaStatusDocument DescribeReplica((ReplicaStatusDocument? Status, string? Problem) answer, int id)
         {

@@ -71,12 +71,11 @@ internal static class TraceMerge
                     .Concat(
                         from report in isLate[true]
                         from replica in report.Hosted
-                        select new TraceEventDocument
-                        {
-                            Replica = replica,
-                            AtUs = OffsetOf(report, start),
-                            Text = "begins late, or its clock is ahead, so its report is left out",
-                        }
+                        select new TraceEventDocument(
+                            replica,
+                            AtUs: OffsetOf(report, start),
+                            Text: "begins late, or its clock is ahead, so its report is left out"
+                        )
                     )
                     .OrderBy(static traceEvent => traceEvent.AtUs),
             ],

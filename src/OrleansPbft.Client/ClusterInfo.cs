@@ -171,28 +171,25 @@ public sealed class ClusterInfo
 
     /// <summary>Creates the JSON document of <c>GET /v1/cluster</c>.</summary>
     internal ClusterDocument ToDocument() =>
-        new()
-        {
-            ClusterId = Id.ToString(),
-            N = Size.Replicas,
-            F = Size.MaxFaulty,
-            Quorum = Size.Quorum,
-            Service = Service,
-            SessionWindow = Options.SessionWindow,
-            MaxRequestBytes = Options.MaxRequestBytes,
-            MaxResultBytes = Options.MaxResultBytes,
-            MaxOperationsPerRequest = Options.MaxOperationsPerRequest,
-            Parameters = Membership.Parameters.ToHex(),
-            Configuration = Configuration?.Settings,
-            Founding = Epoch > 0 ? History?.Founding.Settings : null,
-            Epochs = Epoch > 0 ? JsonElement.Parse(EpochCertificate.EncodePage([.. Certificates])) : null,
-            Replicas =
+        new(
+            ClusterId: Id.ToString(),
+            N: Size.Replicas,
+            F: Size.MaxFaulty,
+            Size.Quorum,
+            Service,
+            Options.SessionWindow,
+            Options.MaxRequestBytes,
+            Options.MaxOperationsPerRequest,
+            Replicas:
             [
-                .. Membership.Replicas.Select(
-                    static (key, id) => new ReplicaDocument { Id = id, PublicKey = key.ToString() }
-                ),
+                .. Membership.Replicas.Select(static (key, id) => new ReplicaDocument(id, PublicKey: key.ToString())),
             ],
-        };
+            Options.MaxResultBytes,
+            Parameters: Membership.Parameters.ToHex(),
+            Configuration: Configuration?.Settings,
+            Founding: Epoch > 0 ? History?.Founding.Settings : null,
+            Epochs: Epoch > 0 ? JsonElement.Parse(EpochCertificate.EncodePage([.. Certificates])) : null
+        );
 
     /// <summary>Serializes this description in the format of <c>GET /v1/cluster</c>.</summary>
     /// <returns>JSON that <see cref="TryParse"/> and <see cref="LoadAsync"/> accept.</returns>

@@ -171,12 +171,7 @@ internal sealed class ReplicaHost : IDisposable
     public FaultDocument GetFault()
     {
         var fault = _context.Faults?.Current;
-        return new()
-        {
-            Replica = Id.Index,
-            Mode = fault?.Fault?.ToString(),
-            Acts = fault?.Acts ?? 0,
-        };
+        return new(Replica: Id.Index, Mode: fault?.Fault?.ToString(), Acts: fault?.Acts ?? 0);
     }
 
     /// <summary>Makes the replica faulty from its next iteration on; null ends the fault.</summary>

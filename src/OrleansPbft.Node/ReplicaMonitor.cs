@@ -131,30 +131,29 @@ internal sealed class ReplicaMonitor(
         {
             // A halted replica's state may be inconsistent, so report the numbers from its last complete iteration.
             var snapshot = loop.Halted is null ? machine.Snapshot() : null;
-            return new()
-            {
-                Id = Id.Index,
-                State = loop.DiskFullReason is not null
+            return new(
+                Id.Index,
+                State: loop.DiskFullReason is not null
                     ? ReplicaStatusDocument.OutOfSpace
                     : snapshot?.Condition.ToString() ?? ReplicaStatusDocument.Halted,
-                View = snapshot?.View.Number ?? _stats.View.Number,
-                LastExecuted = snapshot?.LastExecuted.Value ?? _stats.LastExecuted.Value,
-                StableCheckpoint = snapshot?.StableCheckpoint.Value ?? _stats.StableCheckpoint.Value,
-                StateDigest = snapshot?.StateDigest?.ToHex() ?? "",
-                Pending = snapshot?.Pending ?? _stats.Pending,
-                InFlight = snapshot?.InFlight ?? _stats.InFlight,
-                Sessions = snapshot?.Sessions ?? 0,
-                Accusations = _accusations,
+                View: snapshot?.View.Number ?? _stats.View.Number,
+                LastExecuted: snapshot?.LastExecuted.Value ?? _stats.LastExecuted.Value,
+                StableCheckpoint: snapshot?.StableCheckpoint.Value ?? _stats.StableCheckpoint.Value,
+                StateDigest: snapshot?.StateDigest?.ToHex() ?? "",
+                Pending: snapshot?.Pending ?? _stats.Pending,
+                InFlight: snapshot?.InFlight ?? _stats.InFlight,
+                Sessions: snapshot?.Sessions ?? 0,
+                Accusations: _accusations,
+                RefusedBusy: _refusedBusy,
+                HaltedBecause: loop.Halted ?? loop.DiskFullReason,
+                Fault: context.Faults?.Current?.Fault?.ToString(),
+                Health: health,
+                AgreedTime: snapshot is { AgreedTime.Microseconds: > 0 } ? snapshot.AgreedTime.ToDateTimeOffset() : null
+            )
+            {
                 Evidence = _evidence,
                 Rejected = _rejects.ByReason(),
                 Ignored = IgnoredByReason(),
-                RefusedBusy = _refusedBusy,
-                HaltedBecause = loop.Halted ?? loop.DiskFullReason,
-                Fault = context.Faults?.Current?.Fault?.ToString(),
-                Health = health,
-                AgreedTime = snapshot is { AgreedTime.Microseconds: > 0 }
-                    ? snapshot.AgreedTime.ToDateTimeOffset()
-                    : null,
             };
         }
     }
@@ -220,13 +219,12 @@ internal sealed class ReplicaMonitor(
         );
         if (_ledger is { Range: var range } && range.Count != _ledgerDocument?.Count)
         {
-            _ledgerDocument = new()
-            {
-                Count = range.Count,
-                First = range.First,
-                SizeBytes = _ledger.Size,
-                RetentionBytes = context.Options.LedgerBytes,
-            };
+            _ledgerDocument = new(
+                Count: range.Count,
+                range.First,
+                SizeBytes: _ledger.Size,
+                RetentionBytes: context.Options.LedgerBytes
+            );
         }
 
         // The HEALTH message is sent together with the votes, so a replica that cannot vote does not appear healthy.
@@ -256,31 +254,30 @@ internal sealed class ReplicaMonitor(
     /// <remarks>The age follows this machine's clock, because the agreed time stands still without requests.</remarks>
     private WaitingWorkDocument? DescribeWaiting(WaitingWork? work) =>
         _hasStepped && work is not null && context.Clock.WallNow.Since(new(work.Since)).TotalSeconds is >= 0 and var age
-            ? new() { AgeSeconds = age, Name = work.Name }
+            ? new(AgeSeconds: age, work.Name)
             : null;
 
     private StateStorageDocument DescribeStorage()
     {
         var stats = _stats;
-        return new()
-        {
-            SizeBytes = stats.StateSize,
-            QuotaBytes = context.Options.MaxStateBytes,
-            MemberBytes = stats.Quota?.Members.ToDictionary(
+        return new(
+            SizeBytes: stats.StateSize,
+            QuotaBytes: context.Options.MaxStateBytes,
+            MemberBytes: stats.Quota?.Members.ToDictionary(
                 static member => member,
                 stats.Quota.Growth.GetValueOrDefault
             ),
-            MemberLimitBytes = stats.Quota?.Limit,
-            CallIdBytes = _backlog?.CallIds.Bytes,
-            CallIdForecastBytes = (long?)_backlog?.CallIds.ForecastAt(context.Clock.WallNow),
-            ClientNearCallIdLimit = _backlog?.CallIds.ClientNearLimit?.ToString(),
-            Ledger = _ledgerDocument,
-            Outbox = _backlog?.Waiting,
-            IsDamaged = stats.IsStateDamaged,
-            Repairs = Volatile.Read(ref _repairs),
-            TransferredBytes = stats.Transfer?.Done,
-            TransferBytes = stats.Transfer?.Total,
-        };
+            MemberLimitBytes: stats.Quota?.Limit,
+            CallIdBytes: _backlog?.CallIds.Bytes,
+            CallIdForecastBytes: (long?)_backlog?.CallIds.ForecastAt(context.Clock.WallNow),
+            ClientNearCallIdLimit: _backlog?.CallIds.ClientNearLimit?.ToString(),
+            Ledger: _ledgerDocument,
+            Outbox: _backlog?.Waiting,
+            IsDamaged: stats.IsStateDamaged,
+            Repairs: Volatile.Read(ref _repairs),
+            TransferredBytes: stats.Transfer?.Done,
+            TransferBytes: stats.Transfer?.Total
+        );
     }
 
     private void OnAccused(Evidence evidence)
@@ -307,9 +304,9 @@ internal sealed class ReplicaMonitor(
         else if (what.Kind == ProtocolEventKind.StateRepaired)
             _repairs++;
         else if (what.Kind == ProtocolEventKind.StateDiverged)
-            _divergence = new() { Sequence = what.Sequence.Value };
+            _divergence = new(what.Sequence.Value);
         else if (what.Kind == ProtocolEventKind.DifferenceFound)
-            _divergence = new() { Sequence = what.Sequence.Value, Names = what.Detail };
+            _divergence = new(what.Sequence.Value, Names: what.Detail);
     }
 
     private ImmutableDictionary<string, long> IgnoredByReason()

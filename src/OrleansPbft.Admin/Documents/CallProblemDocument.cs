@@ -3,8 +3,27 @@ using System.Diagnostics.CodeAnalysis;
 namespace OrleansPbft.Admin;
 
 /// <summary>A call of a replicated grain on whose outcome the replicas did not all agree.</summary>
+/// <param name="Kind">
+/// <see cref="NotAgreed"/>, <see cref="NotFinished"/>, <see cref="Outvoted"/> or <see cref="Abandoned"/>.
+/// </param>
+/// <param name="Call">
+/// The grain and the method, such as <c>Account/alice.Deposit</c>. If several calls shared a read, this is "one of" and
+/// the first few names. Long names are shortened, and control characters are escaped.
+/// </param>
+/// <param name="Sequence">The sequence number of the call's batch; 0 for a read that was not ordered.</param>
+/// <param name="At">When the replica noticed the problem, by its own clock.</param>
+/// <param name="Cause">
+/// What differed, with excerpts of results and state, or why the call could not be finished. Null if the replica does
+/// not know. Only the operator of the replica's own silo can see this value.
+/// </param>
 [Experimental("PBFT902")]
-public sealed record CallProblemDocument
+public sealed record CallProblemDocument(
+    string Kind,
+    string Call,
+    long Sequence,
+    DateTimeOffset At,
+    string? Cause = null
+)
 {
     /// <summary>
     /// A <see cref="Kind"/>: fewer than f + 1 replicas computed the same outcome, so the call failed without effect.
@@ -23,25 +42,4 @@ public sealed record CallProblemDocument
     public const string Abandoned = "abandoned";
 
     internal static readonly string[] Kinds = [NotAgreed, NotFinished, Outvoted, Abandoned];
-
-    /// <summary><see cref="NotAgreed"/>, <see cref="NotFinished"/>, <see cref="Outvoted"/> or <see cref="Abandoned"/>.</summary>
-    public required string Kind { get; init; }
-
-    /// <summary>
-    /// The grain and the method, such as <c>Account/alice.Deposit</c>. If several calls shared a read, this is
-    /// "one of" and the first few names. Long names are shortened, and control characters are escaped.
-    /// </summary>
-    public required string Call { get; init; }
-
-    /// <summary>The sequence number of the call's batch; 0 for a read that was not ordered.</summary>
-    public required long Sequence { get; init; }
-
-    /// <summary>When the replica noticed the problem, by its own clock.</summary>
-    public required DateTimeOffset At { get; init; }
-
-    /// <summary>
-    /// What differed, with excerpts of results and state, or why the call could not be finished. Null if the replica
-    /// does not know. Only the operator of the replica's own silo can see this value.
-    /// </summary>
-    public string? Cause { get; init; }
 }

@@ -4,8 +4,9 @@ using OrleansPbft.Client;
 namespace OrleansPbft.Admin;
 
 /// <summary>The JSON of <c>GET /v1/events</c>: the newest events at the replicas of a silo.</summary>
+/// <param name="Items">The events, newest last.</param>
 [Experimental("PBFT902")]
-public sealed record EventListDocument
+public sealed record EventListDocument(EventDocument[] Items)
 {
     /// <summary>
     /// The HTTP path of this document. A request that accepts text/event-stream receives events as they happen.
@@ -14,9 +15,6 @@ public sealed record EventListDocument
 
     /// <summary>How many events are listed by default.</summary>
     public const int LimitDefault = 100;
-
-    /// <summary>The events, newest last.</summary>
-    public required EventDocument[] Items { get; init; }
 
     /// <summary>Asks a silo for the newest events.</summary>
     /// <param name="endpoint">The silo's address, such as http://127.0.0.1:5080.</param>
@@ -41,8 +39,32 @@ public sealed record EventListDocument
 }
 
 /// <summary>Something that happened at a replica: one entry of <c>GET /v1/events</c>.</summary>
+/// <param name="Id">The event's number. A silo counts its events from 1 after every start.</param>
+/// <param name="At">The time of the event in UTC, by the silo's clock.</param>
+/// <param name="Replica">The id of the replica at which the event occurred.</param>
+/// <param name="Kind">
+/// The machine-readable kind of event: the name of a <c>ProtocolEventKind</c>, or Accused, MadeFaulty, Healed or
+/// Halted.
+/// </param>
+/// <param name="View">The view number of the event.</param>
+/// <param name="Sequence">The sequence number that the event concerns, or 0 if there is none.</param>
+/// <param name="Severity"><see cref="Info"/>, <see cref="Warning"/> or <see cref="Fault"/>.</param>
+/// <param name="Text">What happened, in a sentence.</param>
+/// <param name="About">
+/// The id of another replica that the event concerns, such as an accused replica. Null if there is none.
+/// </param>
 [Experimental("PBFT902")]
-public sealed record EventDocument
+public sealed record EventDocument(
+    long Id,
+    DateTime At,
+    int Replica,
+    string Kind,
+    long View,
+    long Sequence,
+    string Severity,
+    string Text,
+    int? About = null
+)
 {
     /// <summary>A <see cref="Severity"/>: normal work of the protocol.</summary>
     public const string Info = "info";
@@ -55,36 +77,4 @@ public sealed record EventDocument
 
     /// <summary>A <see cref="Severity"/>: a replica is faulty.</summary>
     public const string Fault = "fault";
-
-    /// <summary>The event's number. A silo counts its events from 1 after every start.</summary>
-    public required long Id { get; init; }
-
-    /// <summary>The time of the event in UTC, by the silo's clock.</summary>
-    public required DateTime At { get; init; }
-
-    /// <summary>The id of the replica at which the event occurred.</summary>
-    public required int Replica { get; init; }
-
-    /// <summary>
-    /// The machine-readable kind of event: the name of a <c>ProtocolEventKind</c>, or Accused, MadeFaulty, Healed or
-    /// Halted.
-    /// </summary>
-    public required string Kind { get; init; }
-
-    /// <summary>The view number of the event.</summary>
-    public required long View { get; init; }
-
-    /// <summary>The sequence number that the event concerns, or 0 if there is none.</summary>
-    public required long Sequence { get; init; }
-
-    /// <summary>
-    /// The id of another replica that the event concerns, such as an accused replica. Null if there is none.
-    /// </summary>
-    public int? About { get; init; }
-
-    /// <summary><see cref="Info"/>, <see cref="Warning"/> or <see cref="Fault"/>.</summary>
-    public required string Severity { get; init; }
-
-    /// <summary>What happened, in a sentence.</summary>
-    public required string Text { get; init; }
 }

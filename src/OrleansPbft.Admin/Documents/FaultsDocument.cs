@@ -7,27 +7,22 @@ using OrleansPbft.Client;
 namespace OrleansPbft.Admin;
 
 /// <summary>The JSON of <c>GET /v1/faults</c>: which replicas have injected faults.</summary>
+/// <param name="Faulty">How many replicas have injected faults.</param>
+/// <param name="Tolerated">The number f of faulty replicas that the cluster tolerates.</param>
+/// <param name="Warning">A warning to display if more than f replicas are faulty. Otherwise null.</param>
+/// <param name="Replicas">The replicas in the order of their ids.</param>
+/// <param name="Modes">The faults that can be injected, in the notation that an operator types.</param>
 [Experimental("PBFT902")]
-public sealed record FaultsDocument
+public sealed record FaultsDocument(
+    int Faulty,
+    int Tolerated,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Warning,
+    FaultDocument[] Replicas,
+    string[] Modes
+)
 {
     /// <summary>The HTTP path of this document.</summary>
     public const string Path = "/v1/faults";
-
-    /// <summary>How many replicas have injected faults.</summary>
-    public required int Faulty { get; init; }
-
-    /// <summary>The number f of faulty replicas that the cluster tolerates.</summary>
-    public required int Tolerated { get; init; }
-
-    /// <summary>A warning to display if more than f replicas are faulty. Otherwise null.</summary>
-    [JsonIgnore(Condition = JsonIgnoreCondition.Never)]
-    public required string? Warning { get; init; }
-
-    /// <summary>The replicas in the order of their ids.</summary>
-    public required FaultDocument[] Replicas { get; init; }
-
-    /// <summary>The faults that can be injected, in the notation that an operator types.</summary>
-    public required string[] Modes { get; init; }
 
     /// <summary>Asks a silo which replicas have injected faults.</summary>
     /// <param name="endpoint">The silo's address, such as http://127.0.0.1:5080.</param>
@@ -44,61 +39,43 @@ public sealed record FaultsDocument
 }
 
 /// <summary>The JSON of <c>GET /v1/replicas/{id}/fault</c>: one replica's injected fault.</summary>
+/// <param name="Replica">The replica's id.</param>
+/// <param name="Mode">The injected fault, such as <c>lie</c> or <c>drop:0.3</c>. Null if the replica has none.</param>
+/// <param name="Acts">How many times the replica has misbehaved since the fault was injected.</param>
 [Experimental("PBFT902")]
-public sealed record FaultDocument
+public sealed record FaultDocument(
+    int Replica,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Mode,
+    long Acts
+)
 {
-    /// <summary>The replica's id.</summary>
-    public required int Replica { get; init; }
-
-    /// <summary>The injected fault, such as <c>lie</c> or <c>drop:0.3</c>. Null if the replica has none.</summary>
-    [JsonIgnore(Condition = JsonIgnoreCondition.Never)]
-    public required string? Mode { get; init; }
-
-    /// <summary>How many times the replica has misbehaved since the fault was injected.</summary>
-    public required long Acts { get; init; }
-
-    internal static FaultDocument None(int replica) =>
-        new()
-        {
-            Replica = replica,
-            Mode = null,
-            Acts = 0,
-        };
+    internal static FaultDocument None(int replica) => new(replica, Mode: null, Acts: 0);
 }
 
 /// <summary>The body of <c>POST /v1/replicas/{id}/fault</c>.</summary>
+/// <param name="Mode">
+/// The fault, such as <c>lie</c>, <c>drop:0.3</c>, or <c>censor:</c> with a client's id in 32 hexadecimal digits.
+/// </param>
 [Experimental("PBFT902")]
-public sealed record FaultRequest
-{
-    /// <summary>
-    /// The fault, such as <c>lie</c>, <c>drop:0.3</c>, or <c>censor:</c> with a client's id in 32 hexadecimal digits.
-    /// </summary>
-    public required string Mode { get; init; }
-}
+public sealed record FaultRequest(string Mode);
 
 /// <summary>
 /// The JSON that answers <c>POST</c> and <c>DELETE /v1/replicas/{id}/fault</c>: the faults after the change.
 /// </summary>
+/// <param name="Replica">The replica's id.</param>
+/// <param name="Mode">The replica's injected fault after the change. Null if the fault was cleared.</param>
+/// <param name="Faulty">How many replicas have injected faults now.</param>
+/// <param name="Tolerated">The number f of faulty replicas that the cluster tolerates.</param>
+/// <param name="Warning">A warning to display if more than f replicas are faulty. Otherwise null.</param>
 [Experimental("PBFT902")]
-public sealed record FaultAnswer
+public sealed record FaultAnswer(
+    int Replica,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Mode,
+    int Faulty,
+    int Tolerated,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Warning
+)
 {
-    /// <summary>The replica's id.</summary>
-    public required int Replica { get; init; }
-
-    /// <summary>The replica's injected fault after the change. Null if the fault was cleared.</summary>
-    [JsonIgnore(Condition = JsonIgnoreCondition.Never)]
-    public required string? Mode { get; init; }
-
-    /// <summary>How many replicas have injected faults now.</summary>
-    public required int Faulty { get; init; }
-
-    /// <summary>The number f of faulty replicas that the cluster tolerates.</summary>
-    public required int Tolerated { get; init; }
-
-    /// <summary>A warning to display if more than f replicas are faulty. Otherwise null.</summary>
-    [JsonIgnore(Condition = JsonIgnoreCondition.Never)]
-    public required string? Warning { get; init; }
-
     /// <summary>Injects a fault into a replica, or clears it.</summary>
     /// <param name="endpoint">The silo's address, such as http://127.0.0.1:5080.</param>
     /// <param name="replica">The replica's id.</param>
@@ -120,9 +97,7 @@ public sealed record FaultAnswer
     )
     {
         var path = string.Create(CultureInfo.InvariantCulture, $"/v1/replicas/{replica}/fault");
-        var json = mode is null
-            ? null
-            : JsonSerializer.SerializeToUtf8Bytes(new() { Mode = mode }, FaultJson.Default.FaultRequest);
+        var json = mode is null ? null : JsonSerializer.SerializeToUtf8Bytes(new(mode), FaultJson.Default.FaultRequest);
         var answer = await SiloHttp.AskAsync(
             mode is null ? HttpMethod.Delete : HttpMethod.Post,
             endpoint,

@@ -9,58 +9,46 @@ namespace OrleansPbft.Admin;
 /// The JSON of <c>GET /v1/status</c>: the status that each replica of the silo reports. It is for people, and programs
 /// should not depend on it.
 /// </summary>
+/// <param name="ClusterId">The cluster's id in 32 hexadecimal digits.</param>
+/// <param name="N">The number of replicas.</param>
+/// <param name="F">The number of faulty replicas that the cluster tolerates.</param>
+/// <param name="Quorum">The number of votes that a decision needs: 2f + 1 if there are 3f + 1 replicas.</param>
+/// <param name="Service">The names of the replicated services, separated by commas.</param>
+/// <param name="View">The highest view that f + 1 replicas have reached. Faulty replicas alone cannot raise this number.</param>
+/// <param name="Primary">The id of the primary of <see cref="View"/>.</param>
+/// <param name="Replicas">The replicas in the order of their ids.</param>
+/// <param name="Epoch">
+/// The epoch number, which starts at 0 and grows with each change of the cluster's configuration. Always 0 in a local
+/// cluster, whose replicas all run in one process.
+/// </param>
+/// <param name="BootId">
+/// An id that changes with every start of the silo, so that a monitoring program can detect a restart. Null if several
+/// silos were asked.
+/// </param>
+/// <param name="FaultInjection">Whether fault injection is enabled at the silo.</param>
+/// <param name="RequestTimeoutSeconds">
+/// How many seconds a backup waits for a request to be executed before it suspects the primary.
+/// </param>
+/// <param name="ViewChangeTimeoutSeconds">How many seconds a replica waits, at first, for a new view to begin.</param>
 [Experimental("PBFT902")]
-public sealed record StatusDocument
+public sealed record StatusDocument(
+    string ClusterId,
+    int N,
+    int F,
+    int Quorum,
+    string Service,
+    long View,
+    int Primary,
+    ReplicaStatusDocument[] Replicas,
+    long Epoch = 0,
+    string? BootId = null,
+    bool FaultInjection = false,
+    double RequestTimeoutSeconds = 0,
+    double ViewChangeTimeoutSeconds = 0
+)
 {
     /// <summary>The HTTP path of this document.</summary>
     public const string Path = "/v1/status";
-
-    /// <summary>The cluster's id in 32 hexadecimal digits.</summary>
-    public required string ClusterId { get; init; }
-
-    /// <summary>
-    /// The epoch number, which starts at 0 and grows with each change of the cluster's configuration. Always 0 in a
-    /// local cluster, whose replicas all run in one process.
-    /// </summary>
-    public long Epoch { get; init; }
-
-    /// <summary>The number of replicas.</summary>
-    public required int N { get; init; }
-
-    /// <summary>The number of faulty replicas that the cluster tolerates.</summary>
-    public required int F { get; init; }
-
-    /// <summary>The number of votes that a decision needs: 2f + 1 if there are 3f + 1 replicas.</summary>
-    public required int Quorum { get; init; }
-
-    /// <summary>The names of the replicated services, separated by commas.</summary>
-    public required string Service { get; init; }
-
-    /// <summary>
-    /// The highest view that f + 1 replicas have reached. Faulty replicas alone cannot raise this number.
-    /// </summary>
-    public required long View { get; init; }
-
-    /// <summary>The id of the primary of <see cref="View"/>.</summary>
-    public required int Primary { get; init; }
-
-    /// <summary>
-    /// An id that changes with every start of the silo, so that a monitoring program can detect a restart. Null if
-    /// several silos were asked.
-    /// </summary>
-    public string? BootId { get; init; }
-
-    /// <summary>Whether fault injection is enabled at the silo.</summary>
-    public bool FaultInjection { get; init; }
-
-    /// <summary>How many seconds a backup waits for a request to be executed before it suspects the primary.</summary>
-    public double RequestTimeoutSeconds { get; init; }
-
-    /// <summary>How many seconds a replica waits, at first, for a new view to begin.</summary>
-    public double ViewChangeTimeoutSeconds { get; init; }
-
-    /// <summary>The replicas in the order of their ids.</summary>
-    public required ReplicaStatusDocument[] Replicas { get; init; }
 
     /// <summary>
     /// How many more replicas may fail, according to the replicas' own reports. Negative if there is no quorum. If one
@@ -169,8 +157,71 @@ public sealed record StatusDocument
 /// The JSON of <c>GET /v1/replicas/{id}</c>: the status that one replica reports. It is for people, and the protocol
 /// does not depend on it.
 /// </summary>
+/// <param name="Id">The replica's id, which is its index in the current configuration's list of members.</param>
+/// <param name="State">
+/// Normal, ViewChanging, Behind, Diverged, Split, OutOfSpace, Inactive or Halted. Silent or Unreachable means the
+/// replica did not answer, so that its progress is unknown.
+/// </param>
+/// <param name="View">The replica's current view.</param>
+/// <param name="LastExecuted">The last sequence number executed.</param>
+/// <param name="StableCheckpoint">The sequence number of the last stable checkpoint, which is the low watermark.</param>
+/// <param name="StateDigest">
+/// The digest of the state after <see cref="LastExecuted"/>, 64 hexadecimal digits. Empty if it is not known, as after
+/// a halt or during a repair.
+/// </param>
+/// <param name="Pending">The number of requests that are waiting to be executed.</param>
+/// <param name="InFlight">How many sequence numbers were proposed or voted on, but are not executed yet.</param>
+/// <param name="Member">The name of the member (organisation) that runs the replica. Null in a local cluster.</param>
+/// <param name="Epoch">The replica's current epoch.</param>
+/// <param name="AgreedTime">
+/// The timestamp of the last executed batch in UTC, which the services use as the current time. The agreed time never
+/// goes back. Null before the first request, or if the time is unknown.
+/// </param>
+/// <param name="Sessions">The number of open client sessions. A session is one client's numbered series of requests.</param>
+/// <param name="RefusedBusy">How many requests were refused because too many were waiting.</param>
+/// <param name="Accusations">How many times the replica has found evidence that a peer is faulty.</param>
+/// <param name="HaltedBecause">
+/// Why the replica does not vote, if the state is Halted, OutOfSpace, Inactive or Unreachable. Otherwise null.
+/// </param>
+/// <param name="Fault">The replica's injected fault, such as <c>lie</c>, or null.</param>
+/// <param name="Health">
+/// The replica's report on its own and its peers' health. Null if the replica is not running or did not answer.
+/// </param>
+/// <param name="Program">
+/// The digest of the replicated code in the replica's silo, in 64 hexadecimal digits. Null in a local cluster.
+/// </param>
+/// <param name="FormatVersion">
+/// The format version that the cluster has in the replica's epoch. Null if the replica did not answer, or runs
+/// 1.0.0-rc.4, which has only version 1.
+/// </param>
+/// <param name="NewestFormatVersion">
+/// The newest format version of the silo's build. Null if <see cref="FormatVersion"/> is null.
+/// </param>
+/// <param name="HasNoSilo">True if the replica is silent because no active silo in the Orleans cluster hosts it.</param>
 [Experimental("PBFT902")]
-public sealed record ReplicaStatusDocument
+public sealed record ReplicaStatusDocument(
+    int Id,
+    string State,
+    long View,
+    long LastExecuted,
+    long StableCheckpoint,
+    string StateDigest,
+    int Pending,
+    int InFlight,
+    string? Member = null,
+    long Epoch = 0,
+    DateTimeOffset? AgreedTime = null,
+    int Sessions = 0,
+    long RefusedBusy = 0,
+    long Accusations = 0,
+    string? HaltedBecause = null,
+    string? Fault = null,
+    ReplicaHealthDocument? Health = null,
+    string? Program = null,
+    int? FormatVersion = null,
+    int? NewestFormatVersion = null,
+    bool HasNoSilo = false
+)
 {
     /// <summary>The <see cref="State"/> of a replica that stopped for good after an internal error.</summary>
     public const string Halted = "Halted";
@@ -191,65 +242,7 @@ public sealed record ReplicaStatusDocument
 
     /// <summary>Creates a placeholder status for a replica whose view and progress are unknown.</summary>
     internal static ReplicaStatusDocument Without(int id, string state) =>
-        new()
-        {
-            Id = id,
-            State = state,
-            View = 0,
-            LastExecuted = 0,
-            StableCheckpoint = 0,
-            StateDigest = "",
-            Pending = 0,
-            InFlight = 0,
-        };
-
-    /// <summary>The replica's id, which is its index in the current configuration's list of members.</summary>
-    public required int Id { get; init; }
-
-    /// <summary>The name of the member (organisation) that runs the replica. Null in a local cluster.</summary>
-    public string? Member { get; init; }
-
-    /// <summary>The replica's current epoch.</summary>
-    public long Epoch { get; init; }
-
-    /// <summary>
-    /// Normal, ViewChanging, Behind, Diverged, Split, OutOfSpace, Inactive or Halted. Silent or Unreachable means the
-    /// replica did not answer, so that its progress is unknown.
-    /// </summary>
-    public required string State { get; init; }
-
-    /// <summary>The replica's current view.</summary>
-    public required long View { get; init; }
-
-    /// <summary>The last sequence number executed.</summary>
-    public required long LastExecuted { get; init; }
-
-    /// <summary>The sequence number of the last stable checkpoint, which is the low watermark.</summary>
-    public required long StableCheckpoint { get; init; }
-
-    /// <summary>
-    /// The digest of the state after <see cref="LastExecuted"/>, 64 hexadecimal digits. Empty if it is not known, as
-    /// after a halt or during a repair.
-    /// </summary>
-    public required string StateDigest { get; init; }
-
-    /// <summary>The number of requests that are waiting to be executed.</summary>
-    public required int Pending { get; init; }
-
-    /// <summary>How many sequence numbers were proposed or voted on, but are not executed yet.</summary>
-    public required int InFlight { get; init; }
-
-    /// <summary>
-    /// The timestamp of the last executed batch in UTC, which the services use as the current time. The agreed time
-    /// never goes back. Null before the first request, or if the time is unknown.
-    /// </summary>
-    public DateTimeOffset? AgreedTime { get; init; }
-
-    /// <summary>The number of open client sessions. A session is one client's numbered series of requests.</summary>
-    public int Sessions { get; init; }
-
-    /// <summary>How many requests were refused because too many were waiting.</summary>
-    public long RefusedBusy { get; init; }
+        new(id, state, View: 0, LastExecuted: 0, StableCheckpoint: 0, StateDigest: "", Pending: 0, InFlight: 0);
 
     /// <summary>How many received messages were dropped before the protocol saw them, by reason.</summary>
     public IReadOnlyDictionary<string, long> Rejected
@@ -265,45 +258,12 @@ public sealed record ReplicaStatusDocument
         init;
     }
 
-    /// <summary>How many times the replica has found evidence that a peer is faulty.</summary>
-    public long Accusations { get; init; }
-
     /// <summary>The newest evidence of faulty peers that the replica has found, described in sentences.</summary>
     public IReadOnlyList<string> Evidence
     {
         get => field ?? [];
         init;
     }
-
-    /// <summary>
-    /// Why the replica does not vote, if the state is Halted, OutOfSpace, Inactive or Unreachable. Otherwise null.
-    /// </summary>
-    public string? HaltedBecause { get; init; }
-
-    /// <summary>The replica's injected fault, such as <c>lie</c>, or null.</summary>
-    public string? Fault { get; init; }
-
-    /// <summary>
-    /// The replica's report on its own and its peers' health. Null if the replica is not running or did not answer.
-    /// </summary>
-    public ReplicaHealthDocument? Health { get; init; }
-
-    /// <summary>
-    /// The digest of the replicated code in the replica's silo, in 64 hexadecimal digits. Null in a local cluster.
-    /// </summary>
-    public string? Program { get; init; }
-
-    /// <summary>
-    /// The format version that the cluster has in the replica's epoch. Null if the replica did not answer, or runs
-    /// 1.0.0-rc.4, which has only version 1.
-    /// </summary>
-    public int? FormatVersion { get; init; }
-
-    /// <summary>The newest format version of the silo's build. Null if <see cref="FormatVersion"/> is null.</summary>
-    public int? NewestFormatVersion { get; init; }
-
-    /// <summary>True if the replica is silent because no active silo in the Orleans cluster hosts it.</summary>
-    public bool HasNoSilo { get; init; }
 }
 
 /// <summary>Reads and writes the JSON of statuses.</summary>

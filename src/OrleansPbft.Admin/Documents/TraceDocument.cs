@@ -8,8 +8,75 @@ namespace OrleansPbft.Admin;
 /// <remarks>
 /// The diagram shows only the messages that the replicas of this silo, or of its Orleans cluster, sent and received.
 /// </remarks>
+/// <param name="Id">
+/// A letter and a number: n17 for sequence number 17, v3 for the change to view 3, c128 for the checkpoint at 128.
+/// </param>
+/// <param name="Kind">One of <see cref="RequestKind"/>, <see cref="ViewChangeKind"/>, <see cref="CheckpointKind"/>.</param>
+/// <param name="Title">The title to display.</param>
+/// <param name="Start">
+/// When the trace began, in UTC by the silo's clock, with microsecond precision. All other times in this document are
+/// relative to this time.
+/// </param>
+/// <param name="DurationUs">
+/// From <see cref="Start"/> to the end, in microseconds, or until then to the last known event. A request ends with
+/// f + 1 replies, and a view change or checkpoint when a quorum has finished it. Slower replicas finish later.
+/// </param>
+/// <param name="Replicas">The number of replicas in the cluster.</param>
+/// <param name="Tolerated">The number f of faulty replicas that the cluster tolerates.</param>
+/// <param name="Quorum">The number of votes that a decision needs: 2f + 1 if there are 3f + 1 replicas.</param>
+/// <param name="Hosted">The ids of the replicas whose observations the trace includes.</param>
+/// <param name="View">
+/// The last view in which the batch was proposed. For a view change this is the new view, and for a checkpoint 0.
+/// </param>
+/// <param name="Sequence">The sequence number of the batch or checkpoint. 0 for a view change.</param>
+/// <param name="Complete">
+/// True if a quorum of replicas has finished the traced batch, view change or checkpoint. If <see cref="Hosted"/> has
+/// fewer replicas than a quorum, all of them must have finished.
+/// </param>
+/// <param name="Messages">
+/// The messages, ordered by when they were sent, when they arrived, kind, sender and receiver. A replica sends none to
+/// itself.
+/// </param>
+/// <param name="Phases">The phases, ordered by replica and when they began.</param>
+/// <param name="Events">The protocol events that occurred during the trace, oldest first.</param>
+/// <param name="LateAfterUs">
+/// When the cluster's <c>RequestTimeout</c> after the end is over, in microseconds after <see cref="Start"/>. A message
+/// that arrives later stays missing, and its note says when it arrived. Null before the end.
+/// </param>
+/// <param name="Primary">The primary of <see cref="View"/>; null for a checkpoint.</param>
+/// <param name="Digest">The first eight digits of the digest that replicas agreed on; null if that is not known.</param>
+/// <param name="Requests">How many requests the batch holds; null if this is not a batch.</param>
+/// <param name="Client">The first eight digits of the id of the first request's client; null if there is none.</param>
+/// <param name="Operation">
+/// The name of the batch's first operation, such as <c>KeyValueStore.Put</c> or <c>Account.Deposit</c>; null if there
+/// is none. The name omits the key and the arguments, which may be confidential.
+/// </param>
+/// <param name="TraceId">The id of the trace in OpenTelemetry, in 32 hexadecimal digits; null if it is not sampled.</param>
 [Experimental("PBFT902")]
-public sealed record TraceDocument
+public sealed record TraceDocument(
+    string Id,
+    string Kind,
+    string Title,
+    DateTime Start,
+    long DurationUs,
+    int Replicas,
+    int Tolerated,
+    int Quorum,
+    int[] Hosted,
+    long View,
+    long Sequence,
+    bool Complete,
+    TraceMessageDocument[] Messages,
+    TracePhaseDocument[] Phases,
+    TraceEventDocument[] Events,
+    long? LateAfterUs = null,
+    int? Primary = null,
+    string? Digest = null,
+    int? Requests = null,
+    string? Client = null,
+    string? Operation = null,
+    string? TraceId = null
+)
 {
     /// <summary>The <see cref="Kind"/> of a batch of requests on its way through the three phases.</summary>
     public const string RequestKind = "request";
@@ -22,94 +89,6 @@ public sealed record TraceDocument
 
     /// <summary>The id that stands for the newest request.</summary>
     public const string Last = "last";
-
-    /// <summary>
-    /// A letter and a number: n17 for sequence number 17, v3 for the change to view 3, c128 for the checkpoint at 128.
-    /// </summary>
-    public required string Id { get; init; }
-
-    /// <summary>One of <see cref="RequestKind"/>, <see cref="ViewChangeKind"/>, <see cref="CheckpointKind"/>.</summary>
-    public required string Kind { get; init; }
-
-    /// <summary>The title to display.</summary>
-    public required string Title { get; init; }
-
-    /// <summary>
-    /// When the trace began, in UTC by the silo's clock, with microsecond precision. All other times in this document
-    /// are relative to this time.
-    /// </summary>
-    public required DateTime Start { get; init; }
-
-    /// <summary>
-    /// From <see cref="Start"/> to the end, in microseconds, or until then to the last known event. A request ends with
-    /// f + 1 replies, and a view change or checkpoint when a quorum has finished it. Slower replicas finish later.
-    /// </summary>
-    public required long DurationUs { get; init; }
-
-    /// <summary>
-    /// When the cluster's <c>RequestTimeout</c> after the end is over, in microseconds after <see cref="Start"/>. A
-    /// message that arrives later stays missing, and its note says when it arrived. Null before the end.
-    /// </summary>
-    public long? LateAfterUs { get; init; }
-
-    /// <summary>The number of replicas in the cluster.</summary>
-    public required int Replicas { get; init; }
-
-    /// <summary>The number f of faulty replicas that the cluster tolerates.</summary>
-    public required int Tolerated { get; init; }
-
-    /// <summary>The number of votes that a decision needs: 2f + 1 if there are 3f + 1 replicas.</summary>
-    public required int Quorum { get; init; }
-
-    /// <summary>The ids of the replicas whose observations the trace includes.</summary>
-    public required int[] Hosted { get; init; }
-
-    /// <summary>
-    /// The last view in which the batch was proposed. For a view change this is the new view, and for a checkpoint 0.
-    /// </summary>
-    public required long View { get; init; }
-
-    /// <summary>The primary of <see cref="View"/>; null for a checkpoint.</summary>
-    public int? Primary { get; init; }
-
-    /// <summary>The sequence number of the batch or checkpoint. 0 for a view change.</summary>
-    public required long Sequence { get; init; }
-
-    /// <summary>The first eight digits of the digest that replicas agreed on; null if that is not known.</summary>
-    public string? Digest { get; init; }
-
-    /// <summary>How many requests the batch holds; null if this is not a batch.</summary>
-    public int? Requests { get; init; }
-
-    /// <summary>The first eight digits of the id of the first request's client; null if there is none.</summary>
-    public string? Client { get; init; }
-
-    /// <summary>
-    /// The name of the batch's first operation, such as <c>KeyValueStore.Put</c> or <c>Account.Deposit</c>; null if
-    /// there is none. The name omits the key and the arguments, which may be confidential.
-    /// </summary>
-    public string? Operation { get; init; }
-
-    /// <summary>The id of the trace in OpenTelemetry, in 32 hexadecimal digits; null if it is not sampled.</summary>
-    public string? TraceId { get; init; }
-
-    /// <summary>
-    /// True if a quorum of replicas has finished the traced batch, view change or checkpoint. If <see cref="Hosted"/>
-    /// has fewer replicas than a quorum, all of them must have finished.
-    /// </summary>
-    public required bool Complete { get; init; }
-
-    /// <summary>
-    /// The messages, ordered by when they were sent, when they arrived, kind, sender and receiver. A replica sends none
-    /// to itself.
-    /// </summary>
-    public required TraceMessageDocument[] Messages { get; init; }
-
-    /// <summary>The phases, ordered by replica and when they began.</summary>
-    public required TracePhaseDocument[] Phases { get; init; }
-
-    /// <summary>The protocol events that occurred during the trace, oldest first.</summary>
-    public required TraceEventDocument[] Events { get; init; }
 
     /// <summary>Asks a silo for one trace.</summary>
     /// <param name="endpoint">The silo's address, such as http://127.0.0.1:5080.</param>
@@ -135,30 +114,48 @@ public sealed record TraceDocument
 }
 
 /// <summary>How long one replica was in one phase of a trace.</summary>
+/// <param name="Replica">The replica's id.</param>
+/// <param name="Phase">
+/// endorse, pre-prepare, prepare, commit, execute or reply. For a view change: suspect or change. For a checkpoint:
+/// stabilise.
+/// </param>
+/// <param name="BeganUs">When the phase began, in microseconds after the trace's start.</param>
+/// <param name="EndedUs">When the phase ended, in microseconds after the trace's start. Null if the phase has not ended.</param>
 [Experimental("PBFT902")]
-public sealed record TracePhaseDocument
-{
-    /// <summary>The replica's id.</summary>
-    public required int Replica { get; init; }
-
-    /// <summary>
-    /// endorse, pre-prepare, prepare, commit, execute or reply. For a view change: suspect or change. For a checkpoint:
-    /// stabilise.
-    /// </summary>
-    public required string Phase { get; init; }
-
-    /// <summary>When the phase began, in microseconds after the trace's start.</summary>
-    public required long BeganUs { get; init; }
-
-    /// <summary>
-    /// When the phase ended, in microseconds after the trace's start. Null if the phase has not ended.
-    /// </summary>
-    public long? EndedUs { get; init; }
-}
+public sealed record TracePhaseDocument(int Replica, string Phase, long BeganUs, long? EndedUs = null);
 
 /// <summary>One arrow of a message sequence diagram.</summary>
+/// <param name="Kind">
+/// request, forward, draft, endorsement, pre-prepare, prepare, commit, reply, checkpoint, suspect, view-change or
+/// new-view.
+/// </param>
+/// <param name="From">The id of the sending replica, or <see cref="Client"/>.</param>
+/// <param name="To">The id of the receiving replica, or <see cref="Client"/>.</param>
+/// <param name="SentUs">When the message was sent, in microseconds after the trace's start. Null if the time is unknown.</param>
+/// <param name="ArrivedUs">
+/// When the message had arrived and was verified, in microseconds after the trace's start. Null if the message did not
+/// arrive, or the time is unknown.
+/// </param>
+/// <param name="Mark">
+/// <see cref="Missing"/>, <see cref="Lying"/>, <see cref="Differing"/>, <see cref="Resent"/> or <see cref="Unseen"/>.
+/// Null for an ordinary message.
+/// </param>
+/// <param name="Note">An optional explanation to display with the message.</param>
+/// <param name="ToldBy">
+/// In a trace that was merged from several silos, the replicas whose silos reported the message. Any of those silos may
+/// have lied. Null in the trace of a single silo.
+/// </param>
 [Experimental("PBFT902")]
-public sealed record TraceMessageDocument
+public sealed record TraceMessageDocument(
+    string Kind,
+    int From,
+    int To,
+    long? SentUs = null,
+    long? ArrivedUs = null,
+    string? Mark = null,
+    string? Note = null,
+    int[]? ToldBy = null
+)
 {
     /// <summary>The value of <see cref="From"/> and <see cref="To"/> for clients.</summary>
     public const int Client = -1;
@@ -193,59 +190,14 @@ public sealed record TraceMessageDocument
     /// <see cref="TraceDocument.LateAfterUs"/>, it is no longer missing.
     /// </summary>
     internal const long GraceUs = 100_000;
-
-    /// <summary>
-    /// request, forward, draft, endorsement, pre-prepare, prepare, commit, reply, checkpoint, suspect, view-change or
-    /// new-view.
-    /// </summary>
-    public required string Kind { get; init; }
-
-    /// <summary>The id of the sending replica, or <see cref="Client"/>.</summary>
-    public required int From { get; init; }
-
-    /// <summary>The id of the receiving replica, or <see cref="Client"/>.</summary>
-    public required int To { get; init; }
-
-    /// <summary>
-    /// When the message was sent, in microseconds after the trace's start. Null if the time is unknown.
-    /// </summary>
-    public long? SentUs { get; init; }
-
-    /// <summary>
-    /// When the message had arrived and was verified, in microseconds after the trace's start. Null if the message did
-    /// not arrive, or the time is unknown.
-    /// </summary>
-    public long? ArrivedUs { get; init; }
-
-    /// <summary>
-    /// <see cref="Missing"/>, <see cref="Lying"/>, <see cref="Differing"/>, <see cref="Resent"/> or
-    /// <see cref="Unseen"/>. Null for an ordinary message.
-    /// </summary>
-    public string? Mark { get; init; }
-
-    /// <summary>An optional explanation to display with the message.</summary>
-    public string? Note { get; init; }
-
-    /// <summary>
-    /// In a trace that was merged from several silos, the replicas whose silos reported the message. Any of those silos
-    /// may have lied. Null in the trace of a single silo.
-    /// </summary>
-    public int[]? ToldBy { get; init; }
 }
 
 /// <summary>Something that happened at a replica during a trace.</summary>
+/// <param name="Replica">The replica's id.</param>
+/// <param name="AtUs">When the event occurred, in microseconds after the trace's start.</param>
+/// <param name="Text">What happened, in a sentence.</param>
 [Experimental("PBFT902")]
-public sealed record TraceEventDocument
-{
-    /// <summary>The replica's id.</summary>
-    public required int Replica { get; init; }
-
-    /// <summary>When the event occurred, in microseconds after the trace's start.</summary>
-    public required long AtUs { get; init; }
-
-    /// <summary>What happened, in a sentence.</summary>
-    public required string Text { get; init; }
-}
+public sealed record TraceEventDocument(int Replica, long AtUs, string Text);
 
 /// <summary>
 /// Serializes the HTTP API's documents about traces, events, throughput and journals. Null properties are omitted.

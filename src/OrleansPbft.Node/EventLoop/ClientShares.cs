@@ -133,11 +133,10 @@ internal sealed class ClientShares(HostClock clock, Func<ClientId, ClientId>? or
                     .Where(pair => pair.Value.IsReported(now))
                     .OrderByDescending(static pair => pair.Value.Waited)
                     .Take(MaxDescribed)
-                    .Select(static pair => new ThrottleDocument
-                    {
-                        Client = pair.Key.ToString(),
-                        Seconds = pair.Value.Waited.TotalSeconds,
-                    }),
+                    .Select(static pair => new ThrottleDocument(
+                        Seconds: pair.Value.Waited.TotalSeconds,
+                        Client: pair.Key.ToString()
+                    )),
             ];
     }
 

@@ -84,11 +84,10 @@ internal sealed class ProtocolHistory
             .ThenByDescending(static trace => trace.Key)
             .Take(limit);
         var scope = Scope;
-        return new()
-        {
-            Hosted = _hosted.ToIndexes(),
-            Items = [.. found.Select(trace => Draw(scope, trace.Kind, trace.Key).ToSummary())],
-        };
+        return new(
+            Hosted: _hosted.ToIndexes(),
+            Items: [.. found.Select(trace => Draw(scope, trace.Kind, trace.Key).ToSummary())]
+        );
     }
 
     /// <summary>Finds one trace; null if it is unknown or no longer kept.</summary>

@@ -49,7 +49,7 @@ internal static class EventsApi
         if (!IsStreamWanted(context.Request))
         {
             var items = after is { } known ? history.EventsAfter(known, limit) : history.NewestEvents(limit);
-            return TypedResults.Ok(new EventListDocument { Items = items });
+            return TypedResults.Ok(new EventListDocument(items));
         }
 
         if (context.Request.Query.ContainsKey(nameof(limit)))

@@ -47,16 +47,7 @@ internal static class FaultApi
     {
         var replicas = await silo.Faults.ReadAsync(cancelled);
         var (faulty, tolerated, warning) = silo.Faults.Summarize(replicas);
-        return TypedResults.Ok(
-            new FaultsDocument
-            {
-                Faulty = faulty,
-                Tolerated = tolerated,
-                Warning = warning,
-                Replicas = replicas,
-                Modes = [.. Fault.Forms],
-            }
-        );
+        return TypedResults.Ok(new FaultsDocument(faulty, tolerated, warning, replicas, Modes: [.. Fault.Forms]));
     }
 
     private static async Task<IResult> ReadAsync(int id, SiloServices silo, CancellationToken cancelled) =>

@@ -49,14 +49,13 @@ internal sealed class ReplicaFaults(
             .WaitAsync(AnswerTimeout, time, cancellationToken);
         var replicas = await ReadAsync(cancellationToken);
         var (faulty, tolerated, warning) = Summarize(replicas);
-        return new()
-        {
-            Replica = id,
-            Mode = replicas.Single(replica => replica.Replica == id).Mode,
-            Faulty = faulty,
-            Tolerated = tolerated,
-            Warning = warning,
-        };
+        return new(
+            Replica: id,
+            Mode: replicas.Single(replica => replica.Replica == id).Mode,
+            faulty,
+            tolerated,
+            warning
+        );
     }
 
     /// <summary>Counts the faulty replicas, and warns if they are more than the cluster tolerates.</summary>

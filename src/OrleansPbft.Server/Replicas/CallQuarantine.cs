@@ -81,14 +81,13 @@ internal sealed class CallQuarantine(TimeProvider time, ILogger<CallQuarantine> 
             .. _current
                 .Quarantines.Where(entry => entry.IsHanging || entry.Quarantine.IsInForce(time.GetUtcNow()))
                 .DistinctBy(static entry => (entry.Quarantine.Calls, entry.Quarantine.IsOnlyForReads))
-                .Select(static entry => new QuarantineDocument
-                {
-                    Method = entry.Quarantine.Calls.Method,
-                    Calls = entry.Quarantine.Calls.ToString(),
-                    HasHung = entry.Quarantine.Incidents[^1].Kind == IncidentKind.Hang,
-                    IsOnlyForReads = entry.Quarantine.IsOnlyForReads,
-                    Until = entry.IsHanging ? null : entry.Quarantine.Until,
-                }),
+                .Select(static entry => new QuarantineDocument(
+                    HasHung: entry.Quarantine.Incidents[^1].Kind == IncidentKind.Hang,
+                    entry.Quarantine.IsOnlyForReads,
+                    entry.Quarantine.Calls.Method,
+                    entry.Quarantine.Calls.ToString(),
+                    Until: entry.IsHanging ? null : entry.Quarantine.Until
+                )),
         ];
 
     /// <summary>Ends the quarantines of a method for the operator, and forgets its incidents.</summary>

@@ -8,25 +8,21 @@ internal sealed class JournalReporter(SiloNodes nodes, CurrentEpoch epochs)
 {
     /// <summary>Describes all journals. This lists their files, but opens none.</summary>
     public JournalListDocument Describe() =>
-        new()
-        {
-            Items = [.. nodes.All.Where(static replica => replica.Journal is Storage.ReplicaJournal).Select(Describe)],
-        };
+        new(Items: [.. nodes.All.Where(static replica => replica.Journal is Storage.ReplicaJournal).Select(Describe)]);
 
     private JournalDocument Describe(ReplicaHost host)
     {
         var (replica, journal) = (host.Id.Index, (Storage.ReplicaJournal)host.Journal);
         var (bytes, segments) = Measure(journal.Directory);
         var flushes = epochs.Value.History.MeasureFlushes(replica);
-        return new()
-        {
-            Replica = replica,
-            Bytes = bytes,
-            Segments = segments,
-            Flushes = journal.Statistics.Flushes,
-            FlushP50Us = flushes?.P50Us,
-            FlushP99Us = flushes?.P99Us,
-        };
+        return new(
+            replica,
+            bytes,
+            segments,
+            journal.Statistics.Flushes,
+            FlushP50Us: flushes?.P50Us,
+            FlushP99Us: flushes?.P99Us
+        );
     }
 
     private static (long Bytes, int Segments) Measure(string directory)

@@ -40,24 +40,23 @@ internal sealed class StatusCollector(
             .ToArray();
         var needed = epoch.Callable.Length == 1 ? 0 : size.MaxFaulty;
         var view = new View(views.Length > needed ? views[needed] : 0);
-        return new()
-        {
-            ClusterId = cluster.Id.ToString(),
-            Epoch = cluster.Info.Epoch,
-            N = size.Replicas,
-            F = size.MaxFaulty,
-            Quorum = size.Quorum,
-            Service = cluster.Service,
-            View = view.Number,
-            Primary = size.PrimaryOf(view).Index,
+        return new(
+            ClusterId: cluster.Id.ToString(),
+            N: size.Replicas,
+            F: size.MaxFaulty,
+            size.Quorum,
+            cluster.Service,
+            view.Number,
+            Primary: size.PrimaryOf(view).Index,
+            replicas,
+            cluster.Info.Epoch,
             // A new boot id tells readers that the numbers of views, events and traces have started over. That happens
             // at a restart, and in each new epoch.
-            BootId = cluster.Info.Epoch == 0 ? _bootId : $"{_bootId}-{cluster.Info.Epoch}",
-            FaultInjection = options.Value.FaultInjection.Enabled,
-            RequestTimeoutSeconds = cluster.Options.RequestTimeout.TotalSeconds,
-            ViewChangeTimeoutSeconds = cluster.Options.ViewChangeTimeout.TotalSeconds,
-            Replicas = replicas,
-        };
+            BootId: cluster.Info.Epoch == 0 ? _bootId : $"{_bootId}-{cluster.Info.Epoch}",
+            FaultInjection: options.Value.FaultInjection.Enabled,
+            RequestTimeoutSeconds: cluster.Options.RequestTimeout.TotalSeconds,
+            ViewChangeTimeoutSeconds: cluster.Options.ViewChangeTimeout.TotalSeconds
+        );
     }
 
     /// <summary>Asks one replica for its message log. Returns null if the replica does not run, or does not answer in time.</summary>

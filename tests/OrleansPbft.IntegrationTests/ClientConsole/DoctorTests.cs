@@ -54,12 +54,7 @@ public sealed class DoctorTests
     [InlineData(0.001, 60, "has waited for its disk for 60 s")]
     public void A_slow_disk_is_reported(double flush, double wait, string? cause) =>
         AssertWarning(
-            ExamineHealth(health =>
-                health with
-                {
-                    Disk = new() { FlushSeconds = flush, FlushWaitSeconds = wait },
-                }
-            ),
+            ExamineHealth(health => health with { Disk = new(FlushSeconds: flush, FlushWaitSeconds: wait) }),
             "disk-slow",
             cause
         );
@@ -72,12 +67,7 @@ public sealed class DoctorTests
     [InlineData(60 << 20, 300 << 20, "only 60 MiB left")]
     public void A_disk_is_reported_before_it_is_full(long free, long size, string? cause) =>
         AssertWarning(
-            ExamineHealth(health =>
-                health with
-                {
-                    Disk = new() { AvailableBytes = free, CapacityBytes = size },
-                }
-            ),
+            ExamineHealth(health => health with { Disk = new(AvailableBytes: free, CapacityBytes: size) }),
             "disk-space",
             cause
         );
@@ -97,12 +87,11 @@ public sealed class DoctorTests
                 {
                     Health = replica.Health! with
                     {
-                        Storage = new()
-                        {
-                            SizeBytes = (mebibytes - replica.Id) << 20,
-                            QuotaBytes = 1000L << 20,
-                            CallIdBytes = 7 << 20,
-                        },
+                        Storage = new(
+                            SizeBytes: (mebibytes - replica.Id) << 20,
+                            QuotaBytes: 1000L << 20,
+                            CallIdBytes: 7 << 20
+                        ),
                     },
                 }
             );
@@ -113,13 +102,12 @@ public sealed class DoctorTests
     [Fact]
     public void A_member_near_its_share_of_the_quota_is_named()
     {
-        StateStorageDocument storage = new()
-        {
-            SizeBytes = 300L << 20,
-            QuotaBytes = 1000L << 20,
-            MemberBytes = new Dictionary<string, long> { ["bank"] = 401L << 19, ["shop"] = 100L << 20 },
-            MemberLimitBytes = 250L << 20,
-        };
+        StateStorageDocument storage = new(
+            SizeBytes: 300L << 20,
+            QuotaBytes: 1000L << 20,
+            MemberBytes: new Dictionary<string, long> { ["bank"] = 401L << 19, ["shop"] = 100L << 20 },
+            MemberLimitBytes: 250L << 20
+        );
         var replicas = Enumerable
             .Range(0, 4)
             .Select(Healthy)
@@ -141,13 +129,7 @@ public sealed class DoctorTests
             ExamineHealth(health =>
                 health with
                 {
-                    Storage = new()
-                    {
-                        SizeBytes = 0,
-                        QuotaBytes = GiB,
-                        IsDamaged = isDamaged,
-                        Repairs = repairs,
-                    },
+                    Storage = new(SizeBytes: 0, QuotaBytes: GiB, IsDamaged: isDamaged, Repairs: repairs),
                 }
             ),
             "damaged",
@@ -157,12 +139,7 @@ public sealed class DoctorTests
     [Fact]
     public void A_broken_link_is_reported_although_all_are_ready()
     {
-        PeerHealthDocument peer = new()
-        {
-            Id = 1,
-            State = PeerHealthDocument.Silent,
-            LinkProblem = "No route to host.",
-        };
+        PeerHealthDocument peer = new(Id: 1, State: PeerHealthDocument.Silent, LinkProblem: "No route to host.");
 
         AssertWarning(
             ExamineHealth(health => health with { Peers = [peer] }),
@@ -182,7 +159,7 @@ public sealed class DoctorTests
                 [
                     .. Enumerable
                         .Range(0, 3)
-                        .Select(static id => new PeerHealthDocument { Id = id, State = PeerHealthDocument.Silent }),
+                        .Select(static id => new PeerHealthDocument(id, State: PeerHealthDocument.Silent)),
                 ],
             }
         );
@@ -213,12 +190,7 @@ public sealed class DoctorTests
     [Fact]
     public void After_an_accusation_only_the_accused_replica_is_safe_to_stop()
     {
-        PeerHealthDocument accused = new()
-        {
-            Id = 1,
-            State = PeerHealthDocument.Available,
-            IsAccused = true,
-        };
+        PeerHealthDocument accused = new(Id: 1, State: PeerHealthDocument.Available, IsAccused: true);
 
         var result = Examine(replica =>
             replica with
@@ -250,12 +222,7 @@ public sealed class DoctorTests
     [Fact]
     public void A_diverged_state_is_reported_with_the_names_of_the_grains() =>
         AssertWarning(
-            ExamineHealth(static health =>
-                health with
-                {
-                    Divergence = new() { Sequence = 128, Names = "Account/alice" },
-                }
-            ),
+            ExamineHealth(static health => health with { Divergence = new(Sequence: 128, Names: "Account/alice") }),
             "diverged",
             "128, probably in Account/alice."
         );
@@ -338,12 +305,7 @@ public sealed class DoctorTests
     [Fact]
     public void A_silo_of_a_federation_reports_the_health_of_its_peers()
     {
-        PeerHealthDocument peer = new()
-        {
-            Id = 2,
-            State = PeerHealthDocument.ClockSkew,
-            ClockOffsetSeconds = 300,
-        };
+        PeerHealthDocument peer = new(Id: 2, State: PeerHealthDocument.ClockSkew, ClockOffsetSeconds: 300);
         var own = Healthy(0).Health! with { FaultTolerance = 0, IsSafeToStop = false, Peers = [peer] };
 
         var result = DoctorCommand.Describe(Status(Healthy(0) with { Health = own }));
@@ -446,16 +408,15 @@ public sealed class DoctorTests
             {
                 Health = Healthy(id).Health! with
                 {
-                    Storage = new()
-                    {
-                        SizeBytes = 30 << 20,
-                        QuotaBytes = 100 << 20,
-                        CallIdBytes = 10 << 20,
-                        CallIdForecastBytes = forecast << 20,
-                        ClientNearCallIdLimit = client,
-                        IsDamaged = false,
-                        Repairs = 0,
-                    },
+                    Storage = new(
+                        SizeBytes: 30 << 20,
+                        QuotaBytes: 100 << 20,
+                        CallIdBytes: 10 << 20,
+                        CallIdForecastBytes: forecast << 20,
+                        ClientNearCallIdLimit: client,
+                        IsDamaged: false,
+                        Repairs: 0
+                    ),
                 },
             };
     }
@@ -480,7 +441,7 @@ public sealed class DoctorTests
 
         ReplicaStatusDocument Waiting(int id, int seconds)
         {
-            var work = new WaitingWorkDocument { AgeSeconds = seconds, Name = "Pay" };
+            var work = new WaitingWorkDocument(AgeSeconds: seconds, Name: "Pay");
             var health = Healthy(id).Health!;
             return Healthy(id) with
             {
@@ -510,13 +471,12 @@ public sealed class DoctorTests
 
         ReplicaStatusDocument Refusing(int id)
         {
-            var quarantine = new QuarantineDocument
-            {
-                Calls = "A.Pay",
-                HasHung = hangs,
-                IsOnlyForReads = false,
-                Until = hangs ? null : DateTimeOffset.UnixEpoch.AddSeconds(id),
-            };
+            var quarantine = new QuarantineDocument(
+                HasHung: hangs,
+                IsOnlyForReads: false,
+                Calls: "A.Pay",
+                Until: hangs ? null : DateTimeOffset.UnixEpoch.AddSeconds(id)
+            );
             return Healthy(id) with { Health = Healthy(id).Health! with { Quarantines = [quarantine, null!] } };
         }
     }
@@ -524,7 +484,7 @@ public sealed class DoctorTests
     [Fact]
     public void A_throttled_client_is_named()
     {
-        var throttle = new ThrottleDocument { Client = "c0ffee", Seconds = 3 };
+        var throttle = new ThrottleDocument(Seconds: 3, Client: "c0ffee");
 
         var result = ExamineHealth(health => health with { Throttles = [throttle, null!] });
 
@@ -542,13 +502,12 @@ public sealed class DoctorTests
     [InlineData(true)]
     public void Determinism_is_advised_only_for_a_call_that_the_replicas_have_finished(bool isFinished)
     {
-        var failed = new CallProblemDocument
-        {
-            Kind = isFinished ? CallProblemDocument.NotAgreed : CallProblemDocument.NotFinished,
-            Call = "A/a.Pay",
-            Sequence = 5,
-            At = default,
-        };
+        var failed = new CallProblemDocument(
+            Kind: isFinished ? CallProblemDocument.NotAgreed : CallProblemDocument.NotFinished,
+            Call: "A/a.Pay",
+            Sequence: 5,
+            At: default
+        );
         var abandoned = failed with { Kind = CallProblemDocument.Abandoned };
 
         var result = ExamineHealth(health =>
@@ -564,14 +523,13 @@ public sealed class DoctorTests
     [Fact]
     public void No_other_endpoint_is_suggested_if_the_cause_of_an_unfinished_call_is_known()
     {
-        var abandoned = new CallProblemDocument
-        {
-            Kind = CallProblemDocument.Abandoned,
-            Call = "A/a.Pay",
-            Cause = "It hangs.",
-            Sequence = 5,
-            At = default,
-        };
+        var abandoned = new CallProblemDocument(
+            Kind: CallProblemDocument.Abandoned,
+            Call: "A/a.Pay",
+            Sequence: 5,
+            At: default,
+            Cause: "It hangs."
+        );
         var failed = abandoned with { Kind = CallProblemDocument.NotFinished, Cause = null };
 
         var result = ExamineHealth(health => health with { CallProblems = [failed, abandoned] });
@@ -597,7 +555,7 @@ public sealed class DoctorTests
                         [
                             .. from peer in Enumerable.Range(0, 4)
                             where id < ready && peer != id
-                            select new PeerHealthDocument { Id = peer, State = PeerHealthDocument.Available },
+                            select new PeerHealthDocument(Id: peer, State: PeerHealthDocument.Available),
                         ],
                     },
                 };
@@ -608,14 +566,7 @@ public sealed class DoctorTests
         {
             Member = $"replica-{id}",
             Program = "a",
-            Health = new()
-            {
-                IsReady = true,
-                Detail = "",
-                FaultTolerance = 1,
-                IsSafeToStop = true,
-                MaxClockSkewSeconds = 30,
-            },
+            Health = new(IsReady: true, Detail: "", FaultTolerance: 1, IsSafeToStop: true, MaxClockSkewSeconds: 30),
         };
 
     private static CommandOutput Examine(Func<ReplicaStatusDocument, ReplicaStatusDocument> changeLast) =>

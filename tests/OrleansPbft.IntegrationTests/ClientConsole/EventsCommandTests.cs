@@ -62,17 +62,16 @@ public sealed class EventsCommandTests(PatientSilo cluster) : IClassFixture<Pati
     public void The_text_of_an_event_cannot_control_the_terminal()
     {
         var line = EventsCommand.LineOf(
-            new()
-            {
-                Id = 1,
-                At = DateTime.UnixEpoch,
-                Replica = 0,
-                Kind = "Halted",
-                View = 0,
-                Sequence = 0,
-                Severity = EventDocument.Fault,
-                Text = "replica 0 \u001b[2J",
-            }
+            new(
+                Id: 1,
+                At: DateTime.UnixEpoch,
+                Replica: 0,
+                Kind: "Halted",
+                View: 0,
+                Sequence: 0,
+                Severity: EventDocument.Fault,
+                Text: "replica 0 \u001b[2J"
+            )
         );
 
         Assert.Equal("00:00:00.000  fault    replica 0 \\u001b[2J", line);
@@ -95,14 +94,7 @@ public sealed class EventsCommandTests(PatientSilo cluster) : IClassFixture<Pati
     public void An_idle_cluster_has_no_rows()
     {
         var result = PhasesCommand.Describe(
-            new()
-            {
-                OperationsPerSecond = 0,
-                BatchesPerSecond = 0,
-                BatchMean = 0,
-                Phases = [],
-                History = [],
-            },
+            new(OperationsPerSecond: 0, BatchesPerSecond: 0, BatchMean: 0, Phases: [], History: []),
             new(TextReader.Null, TextWriter.Null, TextWriter.Null)
         );
 

@@ -10,14 +10,7 @@ public sealed class FaultCommandTests
     public void The_answer_names_the_new_fault_and_how_many_are_tolerated()
     {
         var result = FaultCommand.Describe(
-            new FaultAnswer
-            {
-                Replica = 2,
-                Mode = "lie",
-                Faulty = 1,
-                Tolerated = 1,
-                Warning = null,
-            }
+            new FaultAnswer(Replica: 2, Mode: "lie", Faulty: 1, Tolerated: 1, Warning: null)
         );
 
         Assert.Equal(ExitCode.Done, result.ExitCode);
@@ -29,14 +22,7 @@ public sealed class FaultCommandTests
     public void More_than_f_faults_cause_a_warning_but_no_failure()
     {
         var result = FaultCommand.Describe(
-            new FaultAnswer
-            {
-                Replica = 3,
-                Mode = "silent",
-                Faulty = 2,
-                Tolerated = 1,
-                Warning = "Two are too many.",
-            }
+            new FaultAnswer(Replica: 3, Mode: "silent", Faulty: 2, Tolerated: 1, Warning: "Two are too many.")
         );
 
         Assert.Equal(ExitCode.Done, result.ExitCode);
@@ -48,14 +34,7 @@ public sealed class FaultCommandTests
     public void A_healed_replica_has_the_mode_null_in_json()
     {
         var result = FaultCommand.Describe(
-            new FaultAnswer
-            {
-                Replica = 3,
-                Mode = null,
-                Faulty = 0,
-                Tolerated = 1,
-                Warning = null,
-            }
+            new FaultAnswer(Replica: 3, Mode: null, Faulty: 0, Tolerated: 1, Warning: null)
         );
 
         Assert.StartsWith("replica 3 is healed", result.Text, StringComparison.Ordinal);
@@ -67,28 +46,13 @@ public sealed class FaultCommandTests
     public void The_list_has_a_line_for_each_replica_and_the_modes()
     {
         var result = FaultCommand.Describe(
-            new FaultsDocument
-            {
-                Faulty = 1,
-                Tolerated = 1,
-                Warning = null,
-                Replicas =
-                [
-                    new()
-                    {
-                        Replica = 0,
-                        Mode = null,
-                        Acts = 0,
-                    },
-                    new()
-                    {
-                        Replica = 1,
-                        Mode = "drop:0.3",
-                        Acts = 17,
-                    },
-                ],
-                Modes = ["silent", "drop:<rate>"],
-            }
+            new FaultsDocument(
+                Faulty: 1,
+                Tolerated: 1,
+                Warning: null,
+                Replicas: [new(Replica: 0, Mode: null, Acts: 0), new(Replica: 1, Mode: "drop:0.3", Acts: 17)],
+                Modes: ["silent", "drop:<rate>"]
+            )
         );
 
         Assert.Equal(
@@ -102,14 +66,7 @@ public sealed class FaultCommandTests
     public void The_answer_of_a_silo_cannot_control_the_terminal()
     {
         var result = FaultCommand.Describe(
-            new FaultAnswer
-            {
-                Replica = 0,
-                Mode = "\u001b[2J",
-                Faulty = 1,
-                Tolerated = 1,
-                Warning = "\a",
-            }
+            new FaultAnswer(Replica: 0, Mode: "\u001b[2J", Faulty: 1, Tolerated: 1, Warning: "\a")
         );
 
         Assert.DoesNotContain('\u001b', result.Text);

@@ -92,13 +92,6 @@ public sealed class FormatFindingsTests
             Member = $"replica-{id}",
             FormatVersion = version,
             NewestFormatVersion = newest,
-            Health = new()
-            {
-                IsReady = true,
-                Detail = "",
-                FaultTolerance = 1,
-                IsSafeToStop = true,
-                MaxClockSkewSeconds = 30,
-            },
+            Health = new(IsReady: true, Detail: "", FaultTolerance: 1, IsSafeToStop: true, MaxClockSkewSeconds: 30),
         };
 }

@@ -117,21 +117,19 @@ public sealed class StatusViewTests
         static ReplicaStatusDocument Of(int id, long mebibytes, long? fetched = null) =>
             Replica(id, 5, "aa") with
             {
-                Health = new()
-                {
-                    IsReady = true,
-                    Detail = "",
-                    FaultTolerance = 1,
-                    IsSafeToStop = true,
-                    MaxClockSkewSeconds = 30,
-                    Storage = new()
-                    {
-                        SizeBytes = mebibytes << 20,
-                        QuotaBytes = 8192L << 20,
-                        TransferredBytes = fetched << 20,
-                        TransferBytes = fetched is null ? null : 1500L << 20,
-                    },
-                },
+                Health = new(
+                    IsReady: true,
+                    Detail: "",
+                    FaultTolerance: 1,
+                    IsSafeToStop: true,
+                    MaxClockSkewSeconds: 30,
+                    Storage: new(
+                        SizeBytes: mebibytes << 20,
+                        QuotaBytes: 8192L << 20,
+                        TransferredBytes: fetched << 20,
+                        TransferBytes: fetched is null ? null : 1500L << 20
+                    )
+                ),
             };
     }
 

@@ -57,33 +57,24 @@ public sealed class TraceCommandTests(PatientSilo cluster) : IClassFixture<Patie
     public void Missing_and_lying_messages_have_their_own_arrowheads()
     {
         var text = Draw(
-            new()
-            {
-                Kind = "prepare",
-                From = 1,
-                To = 2,
-                SentUs = 10,
-                ArrivedUs = 25,
-            },
-            new()
-            {
-                Kind = "commit",
-                From = 3,
-                To = 0,
-                SentUs = 40,
-                Mark = TraceMessageDocument.Missing,
-                Note = "it never arrived",
-            },
-            new()
-            {
-                Kind = "commit",
-                From = 2,
-                To = 3,
-                SentUs = 50,
-                ArrivedUs = 60,
-                Mark = TraceMessageDocument.Lying,
-                Note = "votes for \u001b[31m",
-            }
+            new(Kind: "prepare", From: 1, To: 2, SentUs: 10, ArrivedUs: 25),
+            new(
+                Kind: "commit",
+                From: 3,
+                To: 0,
+                SentUs: 40,
+                Mark: TraceMessageDocument.Missing,
+                Note: "it never arrived"
+            ),
+            new(
+                Kind: "commit",
+                From: 2,
+                To: 3,
+                SentUs: 50,
+                ArrivedUs: 60,
+                Mark: TraceMessageDocument.Lying,
+                Note: "votes for \u001b[31m"
+            )
         );
 
         Assert.Contains(
@@ -113,15 +104,14 @@ public sealed class TraceCommandTests(PatientSilo cluster) : IClassFixture<Patie
                 Enumerable
                     .Range(0, 4)
                     .Where(to => to != from)
-                    .Select(to => new TraceMessageDocument
-                    {
-                        Kind = "commit",
-                        From = from,
-                        To = to,
-                        SentUs = 100 + from,
-                        ArrivedUs = 200,
-                        Mark = (from, to) == (1, 2) ? TraceMessageDocument.Missing : null,
-                    })
+                    .Select(to => new TraceMessageDocument(
+                        Kind: "commit",
+                        from,
+                        to,
+                        SentUs: 100 + from,
+                        ArrivedUs: 200,
+                        Mark: (from, to) == (1, 2) ? TraceMessageDocument.Missing : null
+                    ))
             )
             .ToArray();
         TraceMessageDocument[] many =
@@ -149,24 +139,16 @@ public sealed class TraceCommandTests(PatientSilo cluster) : IClassFixture<Patie
     {
         TraceMessageDocument[] messages =
         [
-            new()
-            {
-                Kind = "pre-prepare",
-                From = -1,
-                To = 1,
-                SentUs = 10,
-                ArrivedUs = 138_010,
-            },
-            new()
-            {
-                Kind = "commit",
-                From = 2,
-                To = 3,
-                SentUs = 50,
-                ArrivedUs = 60,
-                Mark = TraceMessageDocument.Lying,
-                Note = "voted for a different digest",
-            },
+            new(Kind: "pre-prepare", From: -1, To: 1, SentUs: 10, ArrivedUs: 138_010),
+            new(
+                Kind: "commit",
+                From: 2,
+                To: 3,
+                SentUs: 50,
+                ArrivedUs: 60,
+                Mark: TraceMessageDocument.Lying,
+                Note: "voted for a different digest"
+            ),
         ];
         var trace = Document(messages) with { Replicas = replicas, Hosted = [.. Enumerable.Range(0, replicas)] };
 
@@ -185,42 +167,14 @@ public sealed class TraceCommandTests(PatientSilo cluster) : IClassFixture<Patie
         var first = Told(
             0,
             startsAt: 0,
-            new()
-            {
-                Kind = "commit",
-                From = 0,
-                To = 1,
-                SentUs = 10,
-                Mark = TraceMessageDocument.Unseen,
-            },
-            new()
-            {
-                Kind = "commit",
-                From = 0,
-                To = 2,
-                SentUs = 10,
-                Mark = TraceMessageDocument.Unseen,
-            },
-            new()
-            {
-                Kind = "commit",
-                From = 2,
-                To = 0,
-                ArrivedUs = 90,
-                Mark = TraceMessageDocument.Unseen,
-            }
+            new(Kind: "commit", From: 0, To: 1, SentUs: 10, Mark: TraceMessageDocument.Unseen),
+            new(Kind: "commit", From: 0, To: 2, SentUs: 10, Mark: TraceMessageDocument.Unseen),
+            new(Kind: "commit", From: 2, To: 0, ArrivedUs: 90, Mark: TraceMessageDocument.Unseen)
         );
         var second = Told(
             1,
             startsAt: 5,
-            new TraceMessageDocument
-            {
-                Kind = "commit",
-                From = 0,
-                To = 1,
-                ArrivedUs = 20,
-                Mark = TraceMessageDocument.Unseen,
-            }
+            new TraceMessageDocument(Kind: "commit", From: 0, To: 1, ArrivedUs: 20, Mark: TraceMessageDocument.Unseen)
         );
 
         var joined = TraceMerge.Join([first, second], DateTimeOffset.MaxValue);
@@ -249,13 +203,7 @@ public sealed class TraceCommandTests(PatientSilo cluster) : IClassFixture<Patie
     [InlineData(0, 9_000_100)]
     public void A_silo_that_has_caught_up_does_not_prolong_a_joined_trace(long startsAt, long lasts)
     {
-        var commit = new TraceMessageDocument
-        {
-            Kind = "commit",
-            From = 0,
-            To = 3,
-            Mark = TraceMessageDocument.Unseen,
-        };
+        var commit = new TraceMessageDocument(Kind: "commit", From: 0, To: 3, Mark: TraceMessageDocument.Unseen);
         TraceDocument[] reports =
         [
             Ended(Told(0, 0, commit with { SentUs = 10 }), 100),
@@ -288,14 +236,7 @@ public sealed class TraceCommandTests(PatientSilo cluster) : IClassFixture<Patie
         var sent = Told(
             0,
             0,
-            new TraceMessageDocument
-            {
-                Kind = "commit",
-                From = 0,
-                To = 1,
-                SentUs = 10,
-                Mark = TraceMessageDocument.Unseen,
-            }
+            new TraceMessageDocument(Kind: "commit", From: 0, To: 1, SentUs: 10, Mark: TraceMessageDocument.Unseen)
         ) with
         {
             Digest = "aaaaaaaa",
@@ -330,25 +271,24 @@ public sealed class TraceCommandTests(PatientSilo cluster) : IClassFixture<Patie
         };
 
     private static TraceDocument Document(TraceMessageDocument[] messages) =>
-        new()
-        {
-            Id = "n5",
-            Kind = TraceDocument.RequestKind,
-            Title = "n 5 in view 0",
-            Start = DateTime.UnixEpoch,
-            DurationUs = 100,
-            Replicas = 4,
-            Tolerated = 1,
-            Quorum = 3,
-            Hosted = [0, 1, 2, 3],
-            View = 0,
-            Primary = 0,
-            Sequence = 5,
-            Complete = true,
-            Messages = messages,
-            Phases = [],
-            Events = [],
-        };
+        new(
+            Id: "n5",
+            Kind: TraceDocument.RequestKind,
+            Title: "n 5 in view 0",
+            Start: DateTime.UnixEpoch,
+            DurationUs: 100,
+            Replicas: 4,
+            Tolerated: 1,
+            Quorum: 3,
+            Hosted: [0, 1, 2, 3],
+            View: 0,
+            Sequence: 5,
+            Complete: true,
+            messages,
+            Phases: [],
+            Events: [],
+            Primary: 0
+        );
 
     private Task<ConsoleRun> RunAsync(params string[] arguments) =>
         ConsoleRun.OfAsync([.. arguments, "--endpoint", cluster.Address]);

@@ -30,14 +30,13 @@ internal static class CallProblem
         if (kind is null)
             return null;
         var (name, cause) = what.Call ?? new("a call", what.Detail);
-        return new()
-        {
-            Kind = kind,
-            Call = Sanitize(name),
-            Sequence = what.Sequence.Value,
-            At = now.ToDateTimeOffset(),
-            Cause = cause is null ? null : Sanitize(cause, MaxCauseLength),
-        };
+        return new(
+            kind,
+            Call: Sanitize(name),
+            what.Sequence.Value,
+            At: now.ToDateTimeOffset(),
+            Cause: cause is null ? null : Sanitize(cause, MaxCauseLength)
+        );
     }
 
     /// <summary>

@@ -55,24 +55,23 @@ internal sealed class Diagram(DiagramScope scope, TraceDocument head)
     public TraceSummaryDocument ToSummary()
     {
         var (start, end) = Span();
-        return new()
-        {
-            Id = head.Id,
-            Kind = head.Kind,
-            Start = new Instant(start).ToDateTimeOffset().UtcDateTime,
-            DurationUs = DurationOf(start, end),
-            View = head.View,
-            Sequence = head.Sequence,
-            Requests = head.Requests,
-            Client = head.Client,
-            Operation = head.Operation,
-            Anomalies = Arrows.All.Count(static arrow =>
+        return new(
+            head.Id,
+            head.Kind,
+            Start: new Instant(start).ToDateTimeOffset().UtcDateTime,
+            DurationUs: DurationOf(start, end),
+            head.View,
+            head.Sequence,
+            Anomalies: Arrows.All.Count(static arrow =>
                 arrow.Mark is TraceMessageDocument.Missing or TraceMessageDocument.Lying
             ),
-            HasLies = Arrows.All.Any(static arrow => arrow.Mark == TraceMessageDocument.Lying),
-            Complete = head.Complete,
-            Title = head.Title,
-        };
+            head.Complete,
+            head.Title,
+            head.Requests,
+            head.Client,
+            head.Operation,
+            HasLies: Arrows.All.Any(static arrow => arrow.Mark == TraceMessageDocument.Lying)
+        );
     }
 
     private long DurationOf(long start, long last) =>
@@ -103,14 +102,7 @@ internal sealed class Diagram(DiagramScope scope, TraceDocument head)
         foreach (var what in events)
         {
             if ((what.At >= start && what.At <= end) || IsAboutThis(what))
-                found.Add(
-                    new()
-                    {
-                        Replica = what.Replica,
-                        AtUs = what.At - start,
-                        Text = EventFormatter.Say(what),
-                    }
-                );
+                found.Add(new(what.Replica, AtUs: what.At - start, Text: EventFormatter.Say(what)));
         }
 
         return found;
@@ -136,23 +128,21 @@ internal sealed class Diagram(DiagramScope scope, TraceDocument head)
         };
 
     private static TraceMessageDocument Describe(in Arrow arrow, long start) =>
-        new()
-        {
-            Kind = arrow.Kind,
-            From = arrow.From,
-            To = arrow.To,
-            SentUs = arrow.Sent == 0 ? null : arrow.Sent - start,
-            ArrivedUs = arrow.Arrived == 0 ? null : arrow.Arrived - start,
-            Mark = arrow.Mark,
-            Note = arrow.Note,
-        };
+        new(
+            arrow.Kind,
+            arrow.From,
+            arrow.To,
+            SentUs: arrow.Sent == 0 ? null : arrow.Sent - start,
+            ArrivedUs: arrow.Arrived == 0 ? null : arrow.Arrived - start,
+            arrow.Mark,
+            arrow.Note
+        );
 
     private static TracePhaseDocument Describe((int Replica, string Phase, long Began, long Ended) phase, long start) =>
-        new()
-        {
-            Replica = phase.Replica,
-            Phase = phase.Phase,
-            BeganUs = phase.Began - start,
-            EndedUs = phase.Ended == 0 ? null : phase.Ended - start,
-        };
+        new(
+            phase.Replica,
+            phase.Phase,
+            BeganUs: phase.Began - start,
+            EndedUs: phase.Ended == 0 ? null : phase.Ended - start
+        );
 }

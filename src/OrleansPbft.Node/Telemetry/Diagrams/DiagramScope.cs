@@ -36,24 +36,23 @@ internal sealed record DiagramScope(ClusterSize Cluster, ReplicaSet Hosted, long
     /// <summary>Creates a trace of this cluster that has no times, messages, phases or events yet.</summary>
     /// <param name="finished">How many of this process's replicas have finished the batch, view change or checkpoint.</param>
     public TraceDocument BeginTrace(string kind, string id, string title, int finished) =>
-        new()
-        {
-            Id = id,
-            Kind = kind,
-            Title = title,
-            Start = default,
-            DurationUs = 0,
-            Replicas = Cluster.Replicas,
-            Tolerated = Cluster.MaxFaulty,
-            Quorum = Cluster.Quorum,
-            Hosted = Hosted.ToIndexes(),
-            View = 0,
-            Sequence = 0,
-            Complete = finished >= Math.Min(Cluster.Quorum, Hosted.Count),
-            Messages = [],
-            Phases = [],
-            Events = [],
-        };
+        new(
+            id,
+            kind,
+            title,
+            Start: default,
+            DurationUs: 0,
+            Cluster.Replicas,
+            Tolerated: Cluster.MaxFaulty,
+            Cluster.Quorum,
+            Hosted: Hosted.ToIndexes(),
+            View: 0,
+            Sequence: 0,
+            Complete: finished >= Math.Min(Cluster.Quorum, Hosted.Count),
+            Messages: [],
+            Phases: [],
+            Events: []
+        );
 
     /// <summary>True if the replica runs in this process, so that its timelines are available.</summary>
     public bool IsHosted(int replica) => Hosted.Contains(new(replica));

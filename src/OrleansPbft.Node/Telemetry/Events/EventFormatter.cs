@@ -8,18 +8,17 @@ internal static class EventFormatter
 {
     /// <summary>Creates the document of an event for the HTTP API.</summary>
     public static EventDocument Describe(in RecordedEvent what) =>
-        new()
-        {
-            Id = what.Id,
-            At = new Instant(what.At).ToDateTimeOffset().UtcDateTime,
-            Replica = what.Replica,
-            Kind = what.Kind.ToString(),
-            View = what.View,
-            Sequence = what.Sequence,
-            About = IsAboutAnother(what.Kind) ? what.About : null,
-            Severity = SeverityOf(what.Kind),
-            Text = $"replica {what.Replica} {Say(what)}",
-        };
+        new(
+            what.Id,
+            At: new Instant(what.At).ToDateTimeOffset().UtcDateTime,
+            what.Replica,
+            what.Kind.ToString(),
+            what.View,
+            what.Sequence,
+            Severity: SeverityOf(what.Kind),
+            Text: $"replica {what.Replica} {Say(what)}",
+            About: IsAboutAnother(what.Kind) ? what.About : null
+        );
 
     /// <summary>Describes an event, as a sentence without its subject.</summary>
     public static string Say(in RecordedEvent what)

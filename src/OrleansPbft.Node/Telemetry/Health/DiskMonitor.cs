@@ -17,13 +17,12 @@ internal sealed class DiskMonitor(string directory)
         {
             if (_measuring.IsCompleted)
                 _measuring = Task.Run(Refresh);
-            return new()
-            {
-                FlushSeconds = flushTime.TotalSeconds,
-                FlushWaitSeconds = flushWait.TotalSeconds,
-                AvailableBytes = _space.Available,
-                CapacityBytes = _space.Capacity,
-            };
+            return new(
+                FlushSeconds: flushTime.TotalSeconds,
+                FlushWaitSeconds: flushWait.TotalSeconds,
+                AvailableBytes: _space.Available,
+                CapacityBytes: _space.Capacity
+            );
         }
     }
 

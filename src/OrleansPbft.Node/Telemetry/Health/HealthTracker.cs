@@ -243,25 +243,25 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
             var accused = PeersWhere(peer => peers.Contains(peer) && _accused.Contains(peer)).Count;
             var isSafeToStop =
                 PeersWhere(peer => inSync.Contains(peer) && HasQuorumIn(inSync, peer)).Count >= _cluster.Quorum;
-            return new()
+            return new(
+                IsReady: obstacle is null,
+                Detail: $"Replica {self.Index} {obstacle ?? $"is ready: {DescribeAvailability(available, now)}"}.",
+                FaultTolerance: Math.Min(reserve, isSafeToStop ? Math.Max(0, reserve - accused) : 0),
+                isSafeToStop,
+                IsAheadOfQuorum: isAhead,
+                ClockOffsetSeconds: 0 - median, // negating a zero median would give -0
+                MaxClockSkewSeconds: options.MaxTimestampSkew.TotalSeconds,
+                AgreedTimeOffsetSeconds: Math.Max(0, SecondsBetween(clock.WallNow, _own.AgreedTime))
+            )
             {
-                IsReady = obstacle is null,
-                Detail = $"Replica {self.Index} {obstacle ?? $"is ready: {DescribeAvailability(available, now)}"}.",
-                FaultTolerance = Math.Min(reserve, isSafeToStop ? Math.Max(0, reserve - accused) : 0),
-                IsSafeToStop = isSafeToStop,
-                IsAheadOfQuorum = isAhead,
-                ClockOffsetSeconds = 0 - median, // negating a zero median would give -0
-                MaxClockSkewSeconds = options.MaxTimestampSkew.TotalSeconds,
-                AgreedTimeOffsetSeconds = Math.Max(0, SecondsBetween(clock.WallNow, _own.AgreedTime)),
                 Peers =
                 [
-                    .. Others.Select(peer => new PeerHealthDocument
-                    {
-                        Id = peer.Index,
-                        State = StateOf(peer, now),
-                        IsAccused = _accused.Contains(peer),
-                        ClockOffsetSeconds = Recent(peer, now)?.SteadyClockAhead - median,
-                    }),
+                    .. Others.Select(peer => new PeerHealthDocument(
+                        Id: peer.Index,
+                        State: StateOf(peer, now),
+                        IsAccused: _accused.Contains(peer),
+                        ClockOffsetSeconds: Recent(peer, now)?.SteadyClockAhead - median
+                    )),
                 ],
             };
         }

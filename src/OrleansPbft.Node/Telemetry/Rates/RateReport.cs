@@ -19,15 +19,14 @@ internal sealed class RateReport(ReplicaRates[] replicas)
         var recent = DurationWindow.MakeSum();
         foreach (var replica in replicas)
             replica.SumLatenciesTo(recent, current - RecentSeconds, current);
-        return new()
-        {
-            OperationsPerSecond = work.Operations,
-            BatchesPerSecond = work.Batches,
-            BatchMean = BatchMean(furthest, current),
-            Latency = Describe(recent),
-            Phases = MeasurePhases(current),
-            History = MeasureHistory(furthest, last),
-        };
+        return new(
+            OperationsPerSecond: work.Operations,
+            BatchesPerSecond: work.Batches,
+            BatchMean: BatchMean(furthest, current),
+            Phases: MeasurePhases(current),
+            History: MeasureHistory(furthest, last),
+            Latency: Describe(recent)
+        );
     }
 
     /// <summary>Measures how long recent flushes of the replica's journal took; null if there were none.</summary>
@@ -42,12 +41,11 @@ internal sealed class RateReport(ReplicaRates[] replicas)
     private static LatencyDocument? Describe(LongHistogram sum) =>
         sum.TotalCount == 0
             ? null
-            : new()
-            {
-                P50Us = DurationWindow.PercentileOf(sum, 50),
-                P90Us = DurationWindow.PercentileOf(sum, 90),
-                P99Us = DurationWindow.PercentileOf(sum, 99),
-            };
+            : new(
+                P50Us: DurationWindow.PercentileOf(sum, 50),
+                P90Us: DurationWindow.PercentileOf(sum, 90),
+                P99Us: DurationWindow.PercentileOf(sum, 99)
+            );
 
     private static double BatchMean(ReplicaRates? furthest, long current)
     {
@@ -75,14 +73,13 @@ internal sealed class RateReport(ReplicaRates[] replicas)
                 if (sum.TotalCount == 0)
                     continue;
                 phases.Add(
-                    new()
-                    {
-                        Replica = replica.Replica,
-                        Phase = LivePhaseDocument.Phases[phase],
-                        P50Us = DurationWindow.PercentileOf(sum, 50),
-                        P99Us = DurationWindow.PercentileOf(sum, 99),
-                        Count = sum.TotalCount,
-                    }
+                    new(
+                        replica.Replica,
+                        Phase: LivePhaseDocument.Phases[phase],
+                        P50Us: DurationWindow.PercentileOf(sum, 50),
+                        P99Us: DurationWindow.PercentileOf(sum, 99),
+                        Count: sum.TotalCount
+                    )
                 );
             }
         }
@@ -102,13 +99,12 @@ internal sealed class RateReport(ReplicaRates[] replicas)
             sum.Reset();
             foreach (var replica in replicas)
                 replica.SumLatenciesTo(sum, second, second);
-            points[i] = new()
-            {
-                At = new Instant((second + 1) * SecondUs).ToDateTimeOffset().UtcDateTime,
-                OperationsPerSecond = furthest.WorkOf(second).Operations,
-                P50Us = DurationWindow.PercentileOf(sum, 50),
-                P99Us = DurationWindow.PercentileOf(sum, 99),
-            };
+            points[i] = new(
+                At: new Instant((second + 1) * SecondUs).ToDateTimeOffset().UtcDateTime,
+                OperationsPerSecond: furthest.WorkOf(second).Operations,
+                P50Us: DurationWindow.PercentileOf(sum, 50),
+                P99Us: DurationWindow.PercentileOf(sum, 99)
+            );
         }
 
         return points;

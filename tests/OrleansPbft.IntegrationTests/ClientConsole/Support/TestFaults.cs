@@ -57,14 +57,7 @@ internal sealed class TestFaults
             await grains.GetGrain<IReplicaGrain>(id).SetFault(mode);
         var faults = await ReadAsync(grains, epochs);
         return Results.Json(
-            new FaultAnswer
-            {
-                Replica = id,
-                Mode = mode,
-                Faulty = faults.Faulty,
-                Tolerated = faults.Tolerated,
-                Warning = faults.Warning,
-            },
+            new FaultAnswer(Replica: id, mode, faults.Faulty, faults.Tolerated, faults.Warning),
             FaultJson.Default.FaultAnswer
         );
     }
@@ -76,13 +69,12 @@ internal sealed class TestFaults
                 .Range(0, epochs.Cluster.Options.Cluster.Replicas)
                 .Select(id => grains.GetGrain<IReplicaGrain>(id).GetFault())
         );
-        return new()
-        {
-            Faulty = replicas.Count(static replica => replica.Mode is not null),
-            Tolerated = epochs.Cluster.Options.Cluster.MaxFaulty,
-            Warning = null,
-            Replicas = replicas,
-            Modes = [],
-        };
+        return new(
+            Faulty: replicas.Count(static replica => replica.Mode is not null),
+            Tolerated: epochs.Cluster.Options.Cluster.MaxFaulty,
+            Warning: null,
+            replicas,
+            Modes: []
+        );
     }
 }

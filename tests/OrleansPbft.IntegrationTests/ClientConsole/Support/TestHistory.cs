@@ -36,7 +36,7 @@ internal static class TestHistory
         if (context.Request.Headers.Accept != "text/event-stream")
         {
             await context.Response.WriteAsJsonAsync(
-                new() { Items = epochs.Value.History.NewestEvents(limit) },
+                new(Items: epochs.Value.History.NewestEvents(limit)),
                 TraceJson.Default.EventListDocument
             );
             return;

@@ -43,32 +43,28 @@ public sealed class SerializerTests : IDisposable
     [Fact]
     public void A_status_or_fault_document_survives_serialization()
     {
-        var status = new ReplicaStatusDocument
+        var status = new ReplicaStatusDocument(
+            Id: 2,
+            State: "Behind",
+            View: 3,
+            LastExecuted: 5,
+            StableCheckpoint: 4,
+            StateDigest: "ab",
+            Pending: 6,
+            InFlight: 7,
+            Sessions: 8,
+            RefusedBusy: 9,
+            Accusations: 12,
+            HaltedBecause: "no room",
+            Fault: "lie",
+            AgreedTime: DateTimeOffset.UnixEpoch.AddDays(14)
+        )
         {
-            Id = 2,
-            State = "Behind",
-            View = 3,
-            LastExecuted = 5,
-            StableCheckpoint = 4,
-            StateDigest = "ab",
-            Pending = 6,
-            InFlight = 7,
-            Sessions = 8,
-            RefusedBusy = 9,
             Rejected = new Dictionary<string, long> { ["BadSignature"] = 10 },
             Ignored = new Dictionary<string, long> { ["Old"] = 11 },
-            Accusations = 12,
             Evidence = ["it lied"],
-            HaltedBecause = "no room",
-            Fault = "lie",
-            AgreedTime = DateTimeOffset.UnixEpoch.AddDays(14),
         };
-        var fault = new FaultDocument
-        {
-            Replica = 1,
-            Mode = "lie",
-            Acts = 2,
-        };
+        var fault = new FaultDocument(Replica: 1, Mode: "lie", Acts: 2);
 
         Assert.Equivalent(status, Cross(status), strict: true);
         Assert.Equal(fault, Cross(fault));
@@ -79,12 +75,7 @@ public sealed class SerializerTests : IDisposable
     public void Inside_a_process_nothing_is_copied()
     {
         var copier = _services.GetRequiredService<DeepCopier>();
-        var fault = new FaultDocument
-        {
-            Replica = 1,
-            Mode = "lie",
-            Acts = 2,
-        };
+        var fault = new FaultDocument(Replica: 1, Mode: "lie", Acts: 2);
         var failure = new PbftFaultyClusterException("faulty");
 
         Assert.Same(fault, copier.Copy(fault));
