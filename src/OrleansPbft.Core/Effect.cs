@@ -106,7 +106,7 @@ internal readonly struct Effect
     public Input AsInput() =>
         IsVote ? Input.Of(_vote)
         : _subject is Request request ? Input.Of(request)
-        : Message.AsInput();
+        : Input.Of(Message);
 
     /// <summary>The authenticated bytes to pass on unchanged, of a <see cref="EffectKind.Relay"/>.</summary>
     public ReadOnlyMemory<byte> Envelope => Request?.Envelope ?? Message.Envelope;

@@ -1,54 +1,60 @@
 namespace OrleansPbft.Core;
 
-/// <summary>The kinds of input that a <c>Replica</c> receives from its host.</summary>
+/// <summary>
+/// The kinds of input that a <c>Replica</c> receives from its host. A message has the number of its
+/// <see cref="MessageKind"/>.
+/// </summary>
 internal enum InputKind : byte
 {
     /// <summary>Nothing; never a valid input.</summary>
     None = 0,
 
     /// <summary>A client's request arrived, from the client or forwarded by a peer.</summary>
-    Request,
+    Request = MessageKind.Request,
+    Read = MessageKind.Read,
 
     /// <summary>
     /// A PRE-PREPARE arrived: from the primary, forwarded by a peer, or from this replica's own <see cref="Leader"/>.
     /// </summary>
-    PrePrepare,
-
-    Vote,
-
-    Checkpoint,
+    PrePrepare = MessageKind.PrePrepare,
+    Checkpoint = MessageKind.Checkpoint,
 
     /// <summary>A STABLE-CHECKPOINT arrived, every CHECKPOINT in it authenticated.</summary>
-    StableCheckpoint,
-
-    Status,
-
-    Suspect,
-
-    ViewChange,
+    StableCheckpoint = MessageKind.StableCheckpoint,
+    Status = MessageKind.Status,
+    Suspect = MessageKind.Suspect,
+    ViewChange = MessageKind.ViewChange,
 
     /// <summary>A NEW-VIEW arrived, every VIEW-CHANGE in it authenticated.</summary>
-    NewView,
-
-    FetchBatch,
+    NewView = MessageKind.NewView,
+    FetchBatch = MessageKind.FetchBatch,
 
     /// <summary>
     /// A BATCH arrived. Its requests are not authenticated, so the replica takes the batch only if f + 1 replicas have
     /// named its digest.
     /// </summary>
-    Batch,
+    Batch = MessageKind.Batch,
+    FetchChunks = MessageKind.FetchChunks,
+    Chunks = MessageKind.Chunks,
 
-    FetchChunks,
+    /// <summary>A DRAFT arrived from the primary or from our own leader. All its requests are authenticated.</summary>
+    Draft = MessageKind.Draft,
+    Endorsement = MessageKind.Endorsement,
+    FetchOutcomes = MessageKind.FetchOutcomes,
+    Outcomes = MessageKind.Outcomes,
+    NullRequest = MessageKind.NullRequest,
 
-    Chunks,
+    /// <summary>A HEALTH arrived: for the host only.</summary>
+    Health = MessageKind.Health,
 
     /// <summary>A REPLY arrived: for clients only; replicas ignore it.</summary>
-    Reply,
-
-    Read,
+    Reply = MessageKind.Reply,
 
     /// <summary>A READ-REPLY arrived: for clients only; replicas ignore it.</summary>
-    ReadReply,
+    ReadReply = MessageKind.ReadReply,
+
+    /// <summary>A PREPARE or a COMMIT arrived. The numbers from here on are those of no message.</summary>
+    Vote = 64,
 
     /// <summary>Time passed: the instant asked for by <see cref="EffectKind.WakeAt"/> has come.</summary>
     Tick,
@@ -70,25 +76,11 @@ internal enum InputKind : byte
     /// <summary>The host lost its connection to a peer, and nobody listens at that peer's address now.</summary>
     Gone,
 
-    /// <summary>A HEALTH arrived: for the host only.</summary>
-    Health,
-
     /// <summary>
     /// The host has replaced the replica's <see cref="Leader"/>, for example after a grain deactivation. The new
     /// instance has an empty queue, and does not know the next sequence number.
     /// </summary>
     LeaderReplaced,
-
-    /// <summary>A DRAFT arrived from the primary or from our own leader. All its requests are authenticated.</summary>
-    Draft,
-
-    Endorsement,
-
-    FetchOutcomes,
-
-    Outcomes,
-
-    NullRequest,
 
     /// <summary>
     /// The host needs a checkpoint that covers <see cref="Input.Covered"/>, for a backup file. Only a local cluster's
@@ -213,41 +205,9 @@ internal readonly struct Input
     public static Input Of(Request request, ReplicaId? forwardedBy = null) =>
         new(InputKind.Request, request, 1 + (forwardedBy?.Index ?? -1));
 
-    public static Input Of(PrePrepare proposal) => new(InputKind.PrePrepare, proposal);
+    public static Input Of(IPeerMessage message) => new((InputKind)message.Kind, message);
 
     public static Input Of(in Vote vote) => new(vote);
-
-    public static Input Of(Checkpoint checkpoint) => new(InputKind.Checkpoint, checkpoint);
-
-    public static Input Of(StableCheckpoint stable) => new(InputKind.StableCheckpoint, stable);
-
-    public static Input Of(Status status) => new(InputKind.Status, status);
-
-    public static Input Of(HealthMessage health) => new(InputKind.Health, health);
-
-    public static Input Of(Suspect suspect) => new(InputKind.Suspect, suspect);
-
-    public static Input Of(ViewChange viewChange) => new(InputKind.ViewChange, viewChange);
-
-    public static Input Of(NewView newView) => new(InputKind.NewView, newView);
-
-    public static Input Of(FetchBatch fetch) => new(InputKind.FetchBatch, fetch);
-
-    public static Input Of(FetchedBatch batch) => new(InputKind.Batch, batch);
-
-    public static Input Of(FetchChunks fetch) => new(InputKind.FetchChunks, fetch);
-
-    public static Input Of(Chunks chunks) => new(InputKind.Chunks, chunks);
-
-    public static Input Of(Draft message) => new(InputKind.Draft, message);
-
-    public static Input Of(Endorsement message) => new(InputKind.Endorsement, message);
-
-    public static Input Of(FetchOutcomes message) => new(InputKind.FetchOutcomes, message);
-
-    public static Input Of(FetchedOutcomes message) => new(InputKind.Outcomes, message);
-
-    public static Input Of(NullRequest message) => new(InputKind.NullRequest, message);
 
     public static Input Of(Reply reply) => new(InputKind.Reply, reply);
 

@@ -117,7 +117,7 @@ internal static class CertificateEncoding
             return reason;
         if (reader.Remaining > 0)
             return RejectReason.Malformed;
-        input = message!.AsInput();
+        input = Input.Of(message!);
         return RejectReason.None;
     }
 

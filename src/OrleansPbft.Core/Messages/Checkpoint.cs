@@ -16,8 +16,6 @@ internal sealed record Checkpoint(SequenceNumber Sequence, Digest Digest, Replic
 
     public int BodyBytes => MessageEncoding.CheckpointBodyBytes;
 
-    public Input AsInput() => Input.Of(this);
-
     public void WriteBody(ref WireWriter writer)
     {
         writer.WriteInt64(Sequence.Value);

@@ -79,8 +79,6 @@ internal sealed record Chunks(SequenceNumber Sequence, ImmutableArray<Chunk> Ite
 
     public int BodyBytes => ChunkEncoding.ChunksBytes(this);
 
-    public Input AsInput() => Input.Of(this);
-
     public void WriteBody(ref WireWriter writer) => ChunkEncoding.Write(ref writer, this);
 
     public override string ToString() => $"CHUNKS {Sequence} ({Items.Length} chunks) from {Sender}";

@@ -13,8 +13,6 @@ internal sealed record Draft(View View, SequenceNumber Sequence, Batch Batch, Re
 
     public ReadOnlyMemory<byte> Payload => Batch.Encoding;
 
-    public Input AsInput() => Input.Of(this);
-
     public void WriteBody(ref WireWriter writer) =>
         MessageEncoding.WriteProposal(ref writer, View, Sequence, Batch.Digest);
 

@@ -64,8 +64,6 @@ internal sealed record Endorsement(
     /// <summary>Returns true if the call at an index has an empty outcome, because the trial did not run it.</summary>
     public bool HasSkipped(int index) => index < Chain.Length && Chain[index] == Extend(After(index)!.Value, []);
 
-    public Input AsInput() => Input.Of(this);
-
     public void WriteBody(ref WireWriter writer)
     {
         writer.WriteInt64(Sequence.Value);

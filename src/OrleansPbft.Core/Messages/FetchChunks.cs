@@ -29,8 +29,6 @@ internal sealed record FetchChunks(SequenceNumber Sequence, ImmutableArray<Chunk
 
     public int BodyBytes => ChunkEncoding.FetchBytes(Ids.Length);
 
-    public Input AsInput() => Input.Of(this);
-
     public void WriteBody(ref WireWriter writer) => ChunkEncoding.Write(ref writer, this);
 
     public override string ToString() => $"FETCH-CHUNKS {Sequence} ({Ids.Length} chunks) from {Sender}";

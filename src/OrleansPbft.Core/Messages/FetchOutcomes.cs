@@ -10,8 +10,6 @@ internal sealed record FetchOutcomes(SequenceNumber Sequence, Digest Draft, Repl
 
     public int BodyBytes => MessageEncoding.BatchBodyBytes;
 
-    public Input AsInput() => Input.Of(this);
-
     public void WriteBody(ref WireWriter writer)
     {
         writer.WriteInt64(Sequence.Value);

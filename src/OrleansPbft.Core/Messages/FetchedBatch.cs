@@ -12,8 +12,6 @@ internal sealed record FetchedBatch(SequenceNumber Sequence, Batch Batch, Replic
 
     public ReadOnlyMemory<byte> Payload => Batch.Encoding;
 
-    public Input AsInput() => Input.Of(this);
-
     public void WriteBody(ref WireWriter writer)
     {
         writer.WriteInt64(Sequence.Value);

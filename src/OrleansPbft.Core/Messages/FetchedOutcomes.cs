@@ -39,8 +39,6 @@ internal sealed record FetchedOutcomes(
             : null;
     }
 
-    public Input AsInput() => Input.Of(this);
-
     public void WriteBody(ref WireWriter writer) => writer.WriteInt64(Sequence.Value);
 
     public override string ToString() => $"OUTCOMES {Sequence} from {Sender} ({Outcomes.Length} calls)";

@@ -33,8 +33,6 @@ internal sealed record HealthMessage(View View, SequenceNumber LastExecuted, Rep
 
     public int BodyBytes => MessageEncoding.HealthBodyBytes;
 
-    public Input AsInput() => Input.Of(this);
-
     public void WriteBody(ref WireWriter writer)
     {
         writer.WriteInt64(View.Number);

@@ -38,4 +38,6 @@ internal interface IPeerMessage : IMessage
 
     /// <summary>Writes the body (docs/reference/wire-format.md).</summary>
     void WriteBody(ref WireWriter writer);
+
+    Input IMessage.AsInput() => Input.Of(this);
 }

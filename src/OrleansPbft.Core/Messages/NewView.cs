@@ -29,8 +29,6 @@ internal sealed record NewView(
 
     public int BodyBytes => CertificateEncoding.BytesOf(this);
 
-    public Input AsInput() => Input.Of(this);
-
     public void WriteBody(ref WireWriter writer) => CertificateEncoding.Write(ref writer, this);
 
     /// <summary>

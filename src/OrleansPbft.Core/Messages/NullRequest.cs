@@ -17,8 +17,6 @@ internal sealed record NullRequest(SequenceNumber Sequence, ReplicaId Sender) : 
             : null;
     }
 
-    public Input AsInput() => Input.Of(this);
-
     public void WriteBody(ref WireWriter writer) => writer.WriteInt64(Sequence.Value);
 
     public override string ToString() => $"NULL-REQUEST {Sequence} from {Sender}";

@@ -46,8 +46,6 @@ internal sealed class PrePrepare(
 
     public ReadOnlyMemory<byte> Payload => Batch.Encoding;
 
-    public Input AsInput() => Input.Of(this);
-
     public void WriteBody(ref WireWriter writer) => MessageEncoding.WriteProposal(ref writer, View, Sequence, Digest);
 
     public override string ToString() =>

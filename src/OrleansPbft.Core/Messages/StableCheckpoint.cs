@@ -9,8 +9,6 @@ internal sealed record StableCheckpoint(CheckpointCertificate Certificate, Repli
 
     public int BodyBytes => CertificateEncoding.BytesOf(Certificate);
 
-    public Input AsInput() => Input.Of(this);
-
     public void WriteBody(ref WireWriter writer) => CertificateEncoding.Write(ref writer, Certificate);
 
     public IPeerMessage SignNested(EnvelopeWriter sign) => this with { Certificate = Certificate.SignNested(sign) };

@@ -28,8 +28,6 @@ internal sealed record Status(
 
     public int BodyBytes => MessageEncoding.StatusBodyBytes;
 
-    public Input AsInput() => Input.Of(this);
-
     public void WriteBody(ref WireWriter writer)
     {
         writer.WriteInt64(View.Number);

@@ -19,8 +19,6 @@ internal sealed record Suspect(View View, ReplicaId Sender) : IPeerMessage
 
     public int BodyBytes => MessageEncoding.SuspectBodyBytes;
 
-    public Input AsInput() => Input.Of(this);
-
     public void WriteBody(ref WireWriter writer)
     {
         writer.WriteInt64(View.Number);

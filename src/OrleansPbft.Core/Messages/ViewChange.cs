@@ -75,8 +75,6 @@ internal sealed record ViewChange(
         return PreparedAt(sequence)?.Digest == digest;
     }
 
-    public Input AsInput() => Input.Of(this);
-
     public void WriteBody(ref WireWriter writer) => CertificateEncoding.Write(ref writer, this);
 
     public IPeerMessage SignNested(EnvelopeWriter sign) => this with { Certificate = Certificate.SignNested(sign) };

@@ -73,22 +73,22 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     {
         Advance(now);
 
-        switch (input.Kind)
+        switch (input.Subject)
         {
-            case LeaderInputKind.Order:
-                OnOrder(input.Request);
+            case Request request:
+                OnOrder(request);
                 break;
-            case LeaderInputKind.Update:
-                OnUpdate(input.Update);
+            case LeaderUpdate update:
+                OnUpdate(update);
                 break;
-            case LeaderInputKind.Tick:
+            case LeaderInput.Pause pause:
+                _queue.Pause(pause.Client, pause.Until);
+                break;
+            case null when input.WallTime is { } wallTime:
+                _wallOffset = wallTime.Microseconds - _now.Microseconds;
+                break;
+            case null: // a tick
                 _wakeAt = Instant.Never;
-                break;
-            case LeaderInputKind.WallClock:
-                _wallOffset = input.WallTime.Microseconds - _now.Microseconds;
-                break;
-            case LeaderInputKind.Throttle:
-                _queue.Pause(input.Throttled.Client, input.Throttled.Until);
                 break;
         }
     }

@@ -47,8 +47,8 @@ internal sealed class LeaderSupervisor(Replica replica, LoopContext context)
     /// <summary>Adds an input to the next round.</summary>
     public void Add(in LeaderInput input)
     {
-        if (input.Kind == LeaderInputKind.Update)
-            IsPrimary = input.Update.IsPrimary;
+        if (input.Subject is LeaderUpdate update)
+            IsPrimary = update.IsPrimary;
         _inputs.Add(input);
     }
 

@@ -376,7 +376,7 @@ internal sealed class ReplicaLoop
             || !_replica.TryDropLate(endorsement)
         )
             return false;
-        _observer.OnLate(new(endorsement.AsInput(), envelope.Trace, _clock.Now, envelope.Origin));
+        _observer.OnLate(new(Input.Of(endorsement), envelope.Trace, _clock.Now, envelope.Origin));
         return true;
     }
 

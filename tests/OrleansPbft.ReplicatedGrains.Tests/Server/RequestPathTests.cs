@@ -38,5 +38,5 @@ public sealed class RequestPathTests
     private static bool IsRoundWithoutRequests(IIncomingGrainCallContext call) =>
         call.MethodName == "Order"
         && call.Request.GetArgument(0) is Server.InProcess<Node.LeaderRound> round
-        && !round.Value.Inputs.Any(static input => input.Kind == Core.LeaderInputKind.Order);
+        && !round.Value.Inputs.Any(static input => input.Subject is Core.Request);
 }

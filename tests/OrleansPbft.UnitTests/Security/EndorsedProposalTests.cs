@@ -190,7 +190,7 @@ public sealed class EndorsedProposalTests : IDisposable
 
         public int BodyBytes => body.BodyBytes;
 
-        public Input AsInput() => body.AsInput();
+        public Input AsInput() => Input.Of(body);
 
         public void WriteBody(ref WireWriter writer) => body.WriteBody(ref writer);
     }

@@ -129,7 +129,7 @@ public sealed class CertificateRecordTests
             var output = new EffectBuffer();
             var replica = new TestMember(3, cluster.Options, [.. recovered.Records], output, Make.Noon).Replica;
             if (received is not null)
-                replica.Step(Make.Noon, received.AsInput(), output);
+                replica.Step(Make.Noon, Input.Of(received), output);
             Assert.Equal(received?.View ?? new(2), replica.View);
             foreach (ref readonly var effect in output.Effects)
             {

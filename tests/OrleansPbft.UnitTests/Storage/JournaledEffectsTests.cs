@@ -104,7 +104,7 @@ public sealed class JournaledEffectsTests
         var backup = new TestMember(1, new JournalingCluster(replicas: 4).Options, records: null, new(), Make.Noon);
         backup.Replica.Step(Make.Noon, Input.Of(Make.Ping()), _leaving.Buffer);
         var proposal = Make.PrePrepare(1, Make.Ping());
-        backup.Replica.Step(Make.Noon, Make.Signed(proposal).AsInput(), _leaving.Buffer);
+        backup.Replica.Step(Make.Noon, Input.Of(Make.Signed(proposal)), _leaving.Buffer);
         return (backup.Replica, proposal);
     }
 

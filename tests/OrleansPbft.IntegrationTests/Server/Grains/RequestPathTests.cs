@@ -222,7 +222,7 @@ public sealed class RequestPathTests
             if (
                 name == "LeaderGrain.Order"
                 && ((InProcess<Node.LeaderRound>)call.Request.GetArgument(0)!).Value.Inputs.Any(static input =>
-                    input.Kind == Core.LeaderInputKind.Order
+                    input.Subject is Core.Request
                 )
             )
             {

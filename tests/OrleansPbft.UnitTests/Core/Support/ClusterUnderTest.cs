@@ -104,7 +104,7 @@ internal sealed class ClusterUnderTest : InMemoryCluster
             Submit(request, to);
     }
 
-    public void Send(int from, int to, IPeerMessage message) => Post(from, to, Signed(message).AsInput());
+    public void Send(int from, int to, IPeerMessage message) => Post(from, to, Input.Of(Signed(message)));
 
     public void Send(int from, int to, in Vote vote) => Post(from, to, Input.Of(vote));
 

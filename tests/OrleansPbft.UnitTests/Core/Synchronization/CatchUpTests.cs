@@ -476,21 +476,21 @@ public sealed class CatchUpTests
                 last += 4;
                 var digest = donors[0].State.ComputeDigest();
                 foreach (var i in new[] { 0, 1, 2 })
-                    Step(new Checkpoint(new(last), digest, new(i)).AsInput());
+                    Step(Input.Of(new Checkpoint(new(last), digest, new(i))));
                 if (lies)
                     for (var n = last - 80; n < last; n += 4)
                         if (n > 0)
-                            Step(new Chunks(new(n), [], new(2)).AsInput());
+                            Step(Input.Of(new Chunks(new(n), [], new(2))));
             }
 
             while (under.TryPeek(out _, out var at) && at <= ms)
-                Step(under.Dequeue().AsInput());
+                Step(Input.Of(under.Dequeue()));
             for (var i = 0; i < fetches.Count && i < 1000; i++)
             {
                 var (to, fetch) = fetches[i];
                 asked[to]++;
                 if (lies && to == 2)
-                    Step(new Chunks(fetch.Sequence, [], new(2)).AsInput());
+                    Step(Input.Of(new Chunks(fetch.Sequence, [], new(2))));
                 else
                     under.Enqueue(Answer(donors[to], fetch), ms + 200);
             }

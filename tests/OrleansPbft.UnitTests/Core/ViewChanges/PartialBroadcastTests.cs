@@ -134,7 +134,7 @@ public sealed class PartialBroadcastTests
             )
         );
         // After this message, both Byzantine replicas are silent.
-        cluster.Give(3, new StableCheckpoint(Certificate(four, signers: 5), new(1)).AsInput());
+        cluster.Give(3, Input.Of(new StableCheckpoint(Certificate(four, signers: 5), new(1))));
         cluster.Pass(cluster[3].Options.StatusInterval);
         Assert.Equal([0, 0, 4, 0, 0], correct.Select(i => cluster[i].Replica.StableCheckpoint.Value));
         cluster.AllowAll(); // the network works again

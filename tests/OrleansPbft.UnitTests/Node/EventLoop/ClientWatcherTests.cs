@@ -21,7 +21,7 @@ public sealed class ClientWatcherTests : DraftTestBase
         var watcher = new ClientWatcher(replica.Replica, shares);
         var draft = DraftOf(sequence, Call(2)) with { Sender = new(sender) };
         var input = isDraft
-            ? ((IPeerMessage)draft).AsInput()
+            ? Input.Of(draft)
             : Input.Of(Make.PrePrepare(sequence, ProposalOf(Try(DraftOf(1, Call(2)), self: 0)).Batch, sender));
 
         watcher.OnStepping(input);

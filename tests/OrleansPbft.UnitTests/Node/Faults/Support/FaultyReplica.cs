@@ -197,7 +197,7 @@ internal sealed class FaultyReplica : IDisposable
 
     private void Lead(LeaderInput input)
     {
-        if (input.Kind == LeaderInputKind.Order && !Behaviour.Accepts(Input.Of(input.Request)))
+        if (input.Subject is Request request && !Behaviour.Accepts(Input.Of(request)))
             return;
         Do((now, output) => _leader.Step(now, input, output));
     }
