@@ -65,8 +65,7 @@ internal sealed class CallErrors(Func<ClientContext> context)
     public PbftException Disagreement(int operation) =>
         new PbftFaultyClusterException(
             $"The replicas give different answers to operation {operation + 1} of this request, which other calls may share, "
-                + $"and more of them differ than the {context().Cluster.MaxFaulty} that may be faulty. "
-                + "Probably the service is not deterministic: it may use only the command, its state and the context."
+                + $"and more of them differ than the {context().Cluster.MaxFaulty} that may be faulty."
         );
 
     /// <summary>

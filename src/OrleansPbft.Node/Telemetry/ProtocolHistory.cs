@@ -1,8 +1,6 @@
 using System.Collections.Immutable;
 using System.Globalization;
-using Microsoft.Extensions.Logging;
 using OrleansPbft.Admin;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 
@@ -33,8 +31,6 @@ internal sealed class ProtocolHistory
     private readonly ReplicaTimelines?[] _timelines; // by replica; null for replicas of other processes
     private readonly RecentEvents _events = new(EventsKept);
     private readonly RateReport _rates;
-    private readonly AnswerComparison _answers = new();
-    private readonly ReplicaEvents[] _differences; // by replica, also those of other processes
 
     /// <summary>Allocates everything that the recorder will need.</summary>
     /// <param name="isKept">Whether to record activity. Spans and metrics work either way.</param>
@@ -58,11 +54,6 @@ internal sealed class ProtocolHistory
             _timelines[replica.Index] = new(replica, options, forDiagrams: isKept);
         }
 
-        _differences =
-        [
-            .. Enumerable.Range(0, _cluster.Replicas).Select(replica => new ReplicaEvents(new(replica), _events)),
-        ];
-        ComparesOwn = isKept && hosted.Length > 1;
         _rates = new([.. _timelines.Select(static timelines => timelines?.Rates).OfType<ReplicaRates>()]);
     }
 
@@ -137,34 +128,6 @@ internal sealed class ProtocolHistory
     /// </summary>
     public LatencyDocument? MeasureFlushes(int replica) =>
         _timelines[replica]?.Rates is { } rates ? RateReport.MeasureFlushes(rates, _clock.Now) : null;
-
-    /// <summary>
-    /// Whether this process's replicas compare their replies with each other, which needs at least two replicas.
-    /// </summary>
-    internal bool ComparesOwn { get; }
-
-    /// <summary>
-    /// Compares a reply with the first reply to the same request. If they differ, records an event that names the
-    /// operation.
-    /// </summary>
-    internal void Compare(Reply reply, ILogger log)
-    {
-        if (!IsKept || _answers.Compare(reply) is not { } difference)
-            return;
-        var (operation, other) = difference;
-        var isRecorded = _differences[reply.Sender.Index]
-            .Add(
-                EventKind.AnsweredDifferently,
-                _clock.Now,
-                reply.View.Number,
-                reply.Sequence.Value,
-                other.Index,
-                operation
-            );
-        // A replica that lies must not fill the log.
-        if (isRecorded)
-            log.AnsweredDifferently(reply.Sender, operation, reply.Sequence, other);
-    }
 
     /// <summary>The recorded message and phase times of a replica of this process.</summary>
     internal ReplicaTimelines TimelinesOf(ReplicaId replica) => _timelines[replica.Index]!;

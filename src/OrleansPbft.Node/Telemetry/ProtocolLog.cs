@@ -86,19 +86,6 @@ internal static partial class ProtocolLog
         string? names
     );
 
-    [LoggerMessage(
-        2017,
-        LogLevel.Error,
-        "{Replica} answered operation {Operation} of a request at {Sequence} differently from {Other}. Is the service deterministic?"
-    )]
-    public static partial void AnsweredDifferently(
-        this ILogger log,
-        ReplicaId replica,
-        int operation,
-        SequenceNumber sequence,
-        ReplicaId other
-    );
-
     /// <summary>Logs a grain call that the replicas did not all compute alike.</summary>
     /// <param name="suppressed">Says how many such problems were left out since the last entry.</param>
     public static void Write(

@@ -22,7 +22,6 @@ internal sealed class ReplicaObserver : ILoopObserver
     private readonly ActivitySource _source;
     private readonly ReplicaTimelines _timelines;
     private readonly ReplicaEvents? _events;
-    private readonly ProtocolHistory _history;
     private readonly ReplicaMetrics _metrics;
     private readonly HostClock _clock;
     private readonly ILogger _log;
@@ -55,7 +54,6 @@ internal sealed class ReplicaObserver : ILoopObserver
         _source = PbftTelemetry.SourceOf(id);
         _timelines = history.TimelinesOf(id);
         _events = history.EventsOf(id);
-        _history = history;
         _metrics = metrics;
         metrics.Declare(id.Index, options.Cluster.Replicas);
         _clock = clock;
@@ -159,12 +157,6 @@ internal sealed class ReplicaObserver : ILoopObserver
 
     public void OnReplied(Instant now, ReadOnlySpan<Reply> replies, ReplyFate fate)
     {
-        if (_history.ComparesOwn && fate == ReplyFate.Sent)
-        {
-            foreach (var reply in replies)
-                _history.Compare(reply, _log);
-        }
-
         if (!TimesSlots || _timelines.OnReplied(replies, fate, _clock.Now) is not { } traced)
             return;
         foreach (var phase in traced)

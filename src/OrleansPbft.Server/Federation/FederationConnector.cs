@@ -28,7 +28,6 @@ internal sealed class FederationConnector : IClientConnector, IAsyncDisposable
         CurrentEpoch epochs,
         ReplicaLinks links,
         MemberDialer dialer,
-        ReplyMonitor monitor,
         IOptions<PbftOptions> options,
         TimeProvider time
     )
@@ -37,7 +36,7 @@ internal sealed class FederationConnector : IClientConnector, IAsyncDisposable
         _time = time;
         _workedAt = time.GetTimestamp();
         _key = folder.ClientKeys;
-        _options = new() { RequestTimeout = options.Value.ClientTimeout, Observer = monitor };
+        _options = new() { RequestTimeout = options.Value.ClientTimeout };
         _connection = new(() =>
         {
             var connection = FederationTransport.Connect(

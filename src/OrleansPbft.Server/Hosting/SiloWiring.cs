@@ -48,10 +48,6 @@ internal static class SiloWiring
             .AddSingleton<MembershipTableMonitor>()
             .AddHostedService(static provider => provider.GetRequiredService<MembershipTableMonitor>())
             .AddHostedService<PredecessorCleanup>();
-        builder.Services.AddSingleton(static provider => new ReplyRouter
-        {
-            Watch = provider.GetRequiredService<ReplyMonitor>().OnRouted,
-        });
         builder.Services.AddSingleton<MemberNetwork, OrleansMemberNetwork>().AddGrainTransport();
         builder.Services.AddMember(folder, configure);
         return builder;
@@ -197,7 +193,6 @@ internal static class SiloWiring
         services.TryAddSingleton(TimeProvider.System);
         services.TryAddSingleton<CoalescingTimeProvider>();
         services.AddSingleton<HostClock>();
-        services.AddSingleton<ReplyMonitor>();
         services.TryAddSingleton<ReplyRouter>();
         services.TryAddSingleton<ReplicaSilos>();
         services.AddSingleton<GrainRoutes>();

@@ -24,9 +24,6 @@ internal sealed class ReplyRouter(int maxClients = 65_536)
     // The references are weak, because a route outlasts its connection, and must not keep the connection's buffers.
     private readonly RequestRoutes<WeakReference<IReplySink>> _byRequest = new();
 
-    /// <summary>Called with the bytes of each reply that has a listener, before the listeners get the reply.</summary>
-    public Action<ReadOnlyMemory<byte>>? Watch { get; init; }
-
     /// <summary>How many clients are known now.</summary>
     public int Count => _sinks.Count;
 
@@ -66,8 +63,6 @@ internal sealed class ReplyRouter(int maxClients = 65_536)
             _byRequest.Find(envelope.Bytes) is { } route && route.TryGetTarget(out var sender)
                 ? [sender]
                 : SinksOf(client);
-        if (sinks.Length > 0)
-            Watch?.Invoke(envelope.Bytes);
         foreach (var sink in sinks)
             sink.Send(from, envelope);
         return sinks.Length > 0;

@@ -77,22 +77,4 @@ internal static class OperationResults
 
         return 0; // each operation has few differences, but the replies as a whole have more
     }
-
-    /// <summary>
-    /// Finds the first operation with different results in two encodings. Null if they are equal, or one is not
-    /// canonical.
-    /// </summary>
-    public static int? FindDifference(ReadOnlyMemory<byte> left, ReadOnlyMemory<byte> right)
-    {
-        if (left.Span.SequenceEqual(right.Span) || !TryRead(left, out var ours) || !TryRead(right, out var theirs))
-            return null;
-        var at = 0;
-        while (
-            at < Math.Min(ours.Length, theirs.Length) - 1
-            && ours[at].Status == theirs[at].Status
-            && ours[at].Data.Span.SequenceEqual(theirs[at].Data.Span)
-        )
-            at++;
-        return at;
-    }
 }

@@ -97,9 +97,6 @@ internal static class EventFormatter
             EventKind.OutcomesDiffer => $"compared the outcomes of {what.Detail} at n {what.Sequence}",
             EventKind.Outvoted => $"was outvoted on {what.Detail} at n {what.Sequence}, and applied the agreed outcome",
             EventKind.CallAbandoned => $"could not finish {what.Detail}",
-            EventKind.AnsweredDifferently =>
-                $"answered operation {what.Amount} of a request at n {what.Sequence} differently from replica {what.About}. "
-                    + "If neither is faulty, the service is not deterministic: it may use only the command, its state and the context",
             EventKind.Halted => $"halted: {what.Detail}",
             _ => "did something",
         };
@@ -114,8 +111,7 @@ internal static class EventFormatter
                 or EventKind.ViewEntered
                 or EventKind.Rotated
                 or EventKind.Resent
-                or EventKind.DonorDropped
-                or EventKind.AnsweredDifferently;
+                or EventKind.DonorDropped;
 
     private static string SeverityOf(EventKind kind) =>
         kind switch
@@ -126,7 +122,6 @@ internal static class EventFormatter
             or EventKind.DifferenceFound
             or EventKind.Accused
             or EventKind.MadeFaulty
-            or EventKind.AnsweredDifferently
             or EventKind.Halted => EventDocument.Fault,
             EventKind.RefusedBusy
             or EventKind.NotAgreed

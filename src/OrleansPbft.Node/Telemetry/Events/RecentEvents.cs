@@ -141,6 +141,5 @@ internal sealed class ReplicaEvents(ReplicaId replica, RecentEvents log)
                 or EventKind.DonorDropped
                 or EventKind.BatchFetched
                 or EventKind.Accused
-                or EventKind.AnsweredDifferently
                 or EventKind.StatesDiffer;
 }

@@ -35,7 +35,6 @@ internal enum EventKind : byte
     Rotated,
     MadeFaulty,
     Healed,
-    AnsweredDifferently,
     Halted, // must stay last, because arrays are sized by its value
 }
 
@@ -46,10 +45,7 @@ internal enum EventKind : byte
 /// <param name="At">When the event happened, in microseconds since 1970.</param>
 /// <param name="Sequence">The sequence number that the event concerns, or 0.</param>
 /// <param name="About">The other replica that the event concerns, if any.</param>
-/// <param name="Amount">
-/// Depends on the kind: the value of a <see cref="ProtocolEvent"/>, an <see cref="EvidenceKind"/>, or the number of an
-/// operation in its request.
-/// </param>
+/// <param name="Amount">The value of a <see cref="ProtocolEvent"/>, or an <see cref="EvidenceKind"/>.</param>
 /// <param name="Suppressed">
 /// How many events of this kind the replica has left out of the log since it last logged the kind.
 /// </param>

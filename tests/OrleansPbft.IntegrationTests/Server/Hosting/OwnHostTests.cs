@@ -9,7 +9,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
-using OrleansPbft.Admin;
 using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Tests.Support;
 using OrleansPbft.Security;
@@ -235,7 +234,7 @@ public sealed class OwnHostTests : IAsyncDisposable
 
     [Fact]
     [Trait("Category", "Nightly")]
-    public async Task In_an_orleans_cluster_the_silo_of_a_client_names_the_operation_that_is_not_deterministic()
+    public async Task In_an_orleans_cluster_a_client_names_the_operation_that_is_not_deterministic()
     {
         var apps = await StartFourAsync(
             (silo, folder, port) =>
@@ -248,16 +247,16 @@ public sealed class OwnHostTests : IAsyncDisposable
             Cancelled
         );
 
-        await Assert.ThrowsAsync<PbftFaultyClusterException>(() =>
+        var failure = await Assert.ThrowsAsync<PbftFaultyClusterException>(() =>
             client.SubmitAsync(NondeterministicStore.SecondDiffers, Cancelled)
         );
 
-        await AssertNamedAsync(apps[2], "answered operation 2 of a request at n ");
+        Assert.Contains("different answers to operation 2 ", failure.Message, StringComparison.Ordinal);
     }
 
     [Fact]
     [Trait("Category", "Nightly")]
-    public async Task In_a_federation_the_silo_that_asked_names_the_operation_that_is_not_deterministic()
+    public async Task In_a_federation_only_the_operation_that_is_not_deterministic_fails()
     {
         var apps = await StartFourAsync(
             static (silo, folder, _) => silo.UseSingleSiloClustering().AddPbftFederationMember(folder)
@@ -268,7 +267,6 @@ public sealed class OwnHostTests : IAsyncDisposable
         using var rolled = await _http.PutAsJsonAsync($"{Ours(apps[2])}/v1/kv/a", new { value = "roll" }, Cancelled);
 
         Assert.Equal((HttpStatusCode.OK, HttpStatusCode.ServiceUnavailable), (same.StatusCode, rolled.StatusCode));
-        await AssertNamedAsync(apps[2], "answered operation 1 of a request at n ");
     }
 
     public async ValueTask DisposeAsync()
@@ -285,19 +283,6 @@ public sealed class OwnHostTests : IAsyncDisposable
         app.Services.GetServices<IHostedService>().OfType<EndpointServer>().Single();
 
     private static string Ours(WebApplication app) => ServerOf(app).Urls.First();
-
-    private async Task AssertNamedAsync(WebApplication app, string text)
-    {
-        _http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
-        var events = await _http.GetFromJsonAsync(
-            Ours(app) + EventListDocument.Path,
-            TraceJson.Default.EventListDocument,
-            Cancelled
-        );
-        Assert.Contains(events!.Items, what =>
-            what.Kind == "AnsweredDifferently" && what.Text.Contains(text, StringComparison.Ordinal)
-        );
-    }
 
     private async Task<WebApplication> StartAsync(Action<ISiloBuilder> configure, string token = Token)
     {
