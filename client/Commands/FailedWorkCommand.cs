@@ -30,17 +30,15 @@ internal static class FailedWorkCommand
     {
         var command = new Command("list", "Show failed work and the gaps of subscriptions, the oldest first.");
         var method = AddMethod(command);
-        var limit = command.AddOption("--limit", "number", "How many entries at most.", 20);
+        var limit = new ListLimit(command, "How many entries at most.");
         var member = new MemberOptions(context, command, signs: false);
         return context.WithAction(command, async (parse, cancelled) =>
         {
-            var most = parse.GetValue(limit);
-            if (most is < 1 or > 100_000)
-                throw new UsageException($"--limit must be 1 to 100000, but is {most}.");
-            var found = await FindAsync(member.SiloOf(parse), parse.GetValue(method), cancelled)
-                .Take(most + 1)
-                .ToArrayAsync(cancelled);
-            var (work, hasMore) = (found.Take(most).ToArray(), found.Length > most);
+            var (work, hasMore) = await limit.TakeAsync(
+                parse,
+                () => FindAsync(member.SiloOf(parse), parse.GetValue(method), cancelled),
+                cancelled
+            );
             var output = CommandOutput.Done(
                 work.SelectMany(LinesOf)
                     .DefaultIfEmpty(parse.Has(method) ? "No work for that method has failed." : "No work has failed."),

@@ -21,17 +21,15 @@ internal static class OutboxCommand
     {
         var command = new Command("list", "Show the waiting requests, the oldest first, and why their attempts fail.");
         var type = command.AddOption<string?>("--type", "name", "Only the requests of this class, by its full name.");
-        var limit = command.AddOption("--limit", "number", "How many requests at most.", 20);
+        var limit = new ListLimit(command, "How many requests at most.");
         var member = new MemberOptions(context, command, signs: false);
         return context.WithAction(command, async (parse, cancelled) =>
         {
-            var most = parse.GetValue(limit);
-            if (most is < 1 or > 100_000)
-                throw new UsageException($"--limit must be 1 to 100000, but is {most}.");
-            var found = await FindAsync(member.SiloOf(parse), parse.GetValue(type), cancelled)
-                .Take(most + 1)
-                .ToArrayAsync(cancelled);
-            var (requests, hasMore) = (found.Take(most).ToArray(), found.Length > most);
+            var (requests, hasMore) = await limit.TakeAsync(
+                parse,
+                () => FindAsync(member.SiloOf(parse), parse.GetValue(type), cancelled),
+                cancelled
+            );
             var ifNone = parse.GetValue(type) is { } name
                 ? $"No request of the class '{name}' waits for your member. Give the full name, as 'list' shows it without --type."
                 : "No request waits for your member.";
