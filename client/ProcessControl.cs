@@ -5,13 +5,9 @@ using System.Text;
 
 namespace OrleansPbft.ClientConsole;
 
-/// <summary>
-/// Starts and stops other programs. .NET can neither detach a process nor stop one gracefully, so that differs between
-/// systems.
-/// </summary>
+/// <summary>Starts and stops other programs. Windows has no signal to stop one gracefully, so that differs there.</summary>
 internal static partial class ProcessControl
 {
-    private const int Sigterm = 15;
     private const uint CtrlBreakEvent = 1;
 
     /// <summary>Runs a program to its end, and collects its output. It is killed if the caller cancels.</summary>
@@ -24,32 +20,26 @@ internal static partial class ProcessControl
         using var process = StartRedirected(start);
         try
         {
-            var texts = await Task.WhenAll(
-                process.StandardOutput.ReadToEndAsync(cancelled),
-                process.StandardError.ReadToEndAsync(cancelled)
-            );
+            var (output, errors) = await process.ReadAllTextAsync(cancelled);
             await process.WaitForExitAsync(cancelled);
-            return (process.ExitCode, texts[0], texts[1]);
+            return (process.ExitCode, output, errors);
         }
         catch (OperationCanceledException)
         {
-            process.Kill(entireProcessTree: true);
+            process.Kill(entireProcessTree: true); // Process.RunAndCaptureTextAsync would leave its children running
             await process.WaitForExitAsync(CancellationToken.None); // Windows cannot delete its open files before
             throw;
         }
     }
 
-    /// <summary>
-    /// Starts a process that does not share this process's standard streams. The child must call
-    /// <see cref="LeaveTerminal"/>.
-    /// </summary>
+    /// <summary>Starts a process that outlives Ctrl-C and the terminal, and does not share this process's streams.</summary>
     /// <exception cref="IOException">The program cannot be started.</exception>
     public static Process StartDetached(ProcessStartInfo start)
     {
-        if (!OperatingSystem.IsWindows())
+        start.StartDetached = !OperatingSystem.IsWindows();
+        if (start.StartDetached)
             return StartRedirected(start);
-        // On Windows, only ShellExecute keeps the child from inheriting handles. The child gets a hidden console of its
-        // own.
+        // A detached process on Windows has no console, which Terminate needs. ShellExecute gives it a hidden one.
         (start.UseShellExecute, start.WindowStyle) = (true, ProcessWindowStyle.Hidden);
         return Start(start);
     }
@@ -67,15 +57,6 @@ internal static partial class ProcessControl
     }
 
     /// <summary>
-    /// Begins a new Unix session, so that neither Ctrl-C nor closing the terminal sends a signal to this process.
-    /// </summary>
-    public static void LeaveTerminal()
-    {
-        if (!OperatingSystem.IsWindows() && SetSid() < 0)
-            throw new Win32Exception();
-    }
-
-    /// <summary>
     /// Asks a child to stop. On Windows this process gets the request too, as SIGQUIT, and must ignore it.
     /// </summary>
     public static void Terminate(Process child)
@@ -84,7 +65,7 @@ internal static partial class ProcessControl
             return;
         var isSent = OperatingSystem.IsWindows()
             ? GenerateConsoleCtrlEvent(CtrlBreakEvent, processGroup: 0) != 0
-            : Kill(child.Id, Sigterm) == 0;
+            : child.Signal(PosixSignal.SIGTERM);
         if (!isSent)
             child.Kill(entireProcessTree: true); // does nothing if the child has just exited
     }
@@ -105,12 +86,6 @@ internal static partial class ProcessControl
             throw new IOException($"'{start.FileName}' cannot be started: {failure.Message}", failure);
         }
     }
-
-    [LibraryImport("libc", EntryPoint = "setsid", SetLastError = true)]
-    private static partial int SetSid();
-
-    [LibraryImport("libc", EntryPoint = "kill")]
-    private static partial int Kill(int process, int signal);
 
     [LibraryImport("kernel32")]
     private static partial int GenerateConsoleCtrlEvent(uint ctrlEvent, uint processGroup);

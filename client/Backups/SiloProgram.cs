@@ -1,4 +1,5 @@
 using System.CommandLine;
+using System.Diagnostics;
 using OrleansPbft.ClientConsole.Commands;
 using OrleansPbft.Storage;
 
@@ -38,10 +39,13 @@ internal sealed class SiloProgram : IDisposable
     {
         task.Save(_directory.FullName);
         io.ShowProgress($"running {command[0]} ...");
-        var running = ProcessControl.RunAsync(
-            new(command[0], command[1..]) { Environment = { [OfflineTask.Variable] = _directory.FullName } },
-            cancelled
-        );
+        ProcessStartInfo start = new(command[0], command[1..])
+        {
+            Environment = { [OfflineTask.Variable] = _directory.FullName },
+        };
+        if (OperatingSystem.IsLinux() || OperatingSystem.IsWindows())
+            start.KillOnParentExit = true; // so that a killed console leaves no recovery running
+        var running = ProcessControl.RunAsync(start, cancelled);
         while (await Task.WhenAny(running, Task.Delay(ProgressInterval, io.Time, CancellationToken.None)) != running)
         {
             if (OfflineTask.ReadProgress(_directory.FullName) is { Length: > 0 } line)

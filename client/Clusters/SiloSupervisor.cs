@@ -9,8 +9,8 @@ namespace OrleansPbft.ClientConsole.Clusters;
 /// the silo on request. So nobody has to signal a recorded process id, which may belong to another process by now.
 /// </summary>
 /// <remarks>
-/// .NET can neither detach a process nor ask one to shut down, and an HTTP route that stops a silo would also exist in
-/// production. The supervisor never restarts its silo, so that users can kill one and watch the cluster react.
+/// An HTTP route that stops a silo would also exist in production. The supervisor never restarts its silo, so that
+/// users can kill one and watch the cluster react.
 /// </remarks>
 internal static class SiloSupervisor
 {
@@ -45,7 +45,6 @@ internal static class SiloSupervisor
     /// <summary>The supervisor's main program. It returns when the silo has ended.</summary>
     public static async Task<int> RunAsync(SiloFolder folder, string[] command)
     {
-        ProcessControl.LeaveTerminal();
         using var signalled = new CancellationTokenSource();
         using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, OnSignal);
         using var quit = PosixSignalRegistration.Create(PosixSignal.SIGQUIT, OnSignal);

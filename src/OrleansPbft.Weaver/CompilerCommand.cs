@@ -20,16 +20,14 @@ internal sealed class CompilerCommand(string compiler, string argumentsFile)
         // The first call has reported the warnings, and has written them to the error log.
         var responseFile = Path.ChangeExtension(argumentsFile, "rsp");
         File.WriteAllLines(responseFile, [.. arguments, "/skipanalyzers+", "/warnaserror-", "/warn:0", "/nologo"]);
-        using var process = Process.Start(
-            new ProcessStartInfo(Environment.ProcessPath!, ["exec", compiler, "/noconfig", $"@{responseFile}"])
-            {
-                RedirectStandardOutput = true,
-            }
-        )!;
-        var output = process.StandardOutput.ReadToEnd();
-        process.WaitForExit();
-        if (process.ExitCode != 0)
-            throw new InvalidDataException($"The compiler ended with exit code {process.ExitCode}. {output}");
+        var run = Process.RunAndCaptureText(
+            Environment.ProcessPath!,
+            ["exec", compiler, "/noconfig", $"@{responseFile}"]
+        );
+        if (run.ExitStatus.ExitCode is not 0 and var code)
+            throw new InvalidDataException(
+                $"The compiler ended with exit code {code}. {run.StandardOutput}{run.StandardError}"
+            );
     }
 
     /// <summary>
