@@ -9,7 +9,7 @@ namespace OrleansPbft.Services;
 [JsonDerivedType(typeof(AllowClient), "allow")]
 [JsonDerivedType(typeof(RemoveClient), "remove")]
 [JsonDerivedType(typeof(ListClients), "list")]
-internal abstract record ClientCommand
+internal closed record ClientCommand
 {
     public byte[] Encode() => ServiceJson.Encode(this);
 }
@@ -171,32 +171,19 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
             throw new NotExecutedException();
         WasLastPrivileged = command is not ListClients;
         if (command is ListClients)
-        {
-            Query(operation, result);
-            return;
-        }
-
+            Charge(operation); // the frozen price of an ordered list has its bytes twice
         var by = $"{context.Client}";
-        if (Find(by) is not { MayChange: true } sender)
-            throw BuiltInError.Reject("sender-not-permanent");
-        if (command is AllowClient allow)
-            Allow(allow, sender, result);
-        else if (command is RemoveClient former)
-            Remove(former.Client, by, result);
+        Action apply = command switch
+        {
+            ListClients page => () => List(page, result),
+            AllowClient allow => () => Allow(allow, by, result),
+            RemoveClient former => () => Remove(former.Client, by, result),
+        };
+        apply();
     }
 
-    public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result)
-    {
-        if (Decode(operation) is not ListClients(var after, var isInherited))
-            throw BuiltInError.Reject("list-command-not-read-only");
-        var entries = _store
-            .Scan(new(isInherited ? InheritedKeyOf(after) : Encoding.UTF8.GetBytes(after), null))
-            .TakeWhile(row => IsInherited(row) == isInherited)
-            .Select(Read)
-            .Where(entry => entry.Client != after)
-            .Take(PageSize);
-        WriteResult([.. entries], result);
-    }
+    public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) =>
+        List(Decode(operation) as ListClients ?? throw BuiltInError.Reject("list-command-not-read-only"), result);
 
     public bool Restore(StateTable state)
     {
@@ -221,10 +208,26 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
 
     private static bool IsInherited(Row row) => row.KeySpan.StartsWith(InheritedKeyOf(""));
 
+    private void List(ListClients page, IBufferWriter<byte> result)
+    {
+        var (after, isInherited) = page;
+        var entries = _store
+            .Scan(new(isInherited ? InheritedKeyOf(after) : Encoding.UTF8.GetBytes(after), null))
+            .TakeWhile(row => IsInherited(row) == isInherited)
+            .Select(Read)
+            .Where(entry => entry.Client != after)
+            .Take(PageSize);
+        WriteResult([.. entries], result);
+    }
+
+    private ListedEntry RequireSender(string by) =>
+        Find(by) is { MayChange: true } sender ? sender : throw BuiltInError.Reject("sender-not-permanent");
+
     // Allow and Remove write the result before they change the list. Writing the result may throw, and a failed
     // operation must leave the state unchanged.
-    private void Allow(AllowClient command, ListedEntry sender, IBufferWriter<byte> result)
+    private void Allow(AllowClient command, string by, IBufferWriter<byte> result)
     {
+        var sender = RequireSender(by);
         var client = new ListedEntry(command.Client, command.Name, By: sender.Client);
         if (!TryParse(client.Client, out var id))
             throw BuiltInError.Reject("client-id-malformed");
@@ -251,6 +254,7 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
 
     private void Remove(string client, string by, IBufferWriter<byte> result)
     {
+        RequireSender(by);
         // Only an id may select a row, because the rows of inherited keys also name who had allowed them.
         var known = TryParse(client, out _) ? FindOwn(client, by) : null;
         WriteResult(known is null ? [] : [known], result);
@@ -284,9 +288,11 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
 
     private ClientCommand Decode(ReadOnlySpan<byte> operation)
     {
-        Steps += (2 * Work.OfClientEntry) + operation.Length; // charged as one look-up and one write
+        Charge(operation);
         return ServiceJson.DecodeOperation<ClientCommand>(operation);
     }
+
+    private void Charge(ReadOnlySpan<byte> operation) => Steps += (2 * Work.OfClientEntry) + operation.Length; // as one look-up and one write
 
     private ListedEntry Read(Row entry)
     {

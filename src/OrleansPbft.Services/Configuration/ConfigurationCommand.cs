@@ -15,7 +15,7 @@ namespace OrleansPbft.Services;
 [JsonDerivedType(typeof(Respond), "respond")]
 [JsonDerivedType(typeof(RenewVotingKey), "renew")]
 [JsonDerivedType(typeof(DeclareProgram), "declare")]
-internal abstract record ConfigurationCommand(string Member)
+internal closed record ConfigurationCommand(string Member)
 {
     public byte[] Encode() => JsonSerializer.SerializeToUtf8Bytes(this, EpochJson.Default.ConfigurationCommand);
 }

@@ -83,8 +83,8 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
             CheckpointRequestedAt = context.Sequence;
         try
         {
-            ClusterConfiguration? next = null;
-            var name = command is ReadMember ? command.Member : Execute(command, context.Timestamp, out next);
+            var next = Execute(command, context.Timestamp);
+            var name = command is Respond { Id: var id } ? ConfigurationProposal.ProposerOf(id) : command.Member;
             result.Write((Load(name) with { Time = context.Timestamp.Microseconds }).Encode());
             // The client list is updated last, because the rollback below restores only this service's own table.
             if (next is not null && clients is not null)
@@ -136,21 +136,25 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
             throw BuiltInError.Reject(code, arguments);
     }
 
-    /// <returns>The member whose record is the result.</returns>
-    private string Execute(ConfigurationCommand command, Instant now, out ClusterConfiguration? next)
+    /// <returns>The next epoch's configuration, if the command ends this epoch.</returns>
+    private ClusterConfiguration? Execute(ConfigurationCommand command, Instant now) =>
+        command switch
+        {
+            ReadMember => null,
+            Propose propose => Open(RequireMember(command), propose, now),
+            Respond respond => Count(RequireMember(command), respond, now),
+            RenewVotingKey renew => Renew(RequireMember(command), renew, now),
+            DeclareProgram declare => Declare(RequireMember(command), declare),
+        };
+
+    /// <summary>Finds the member that has sent a command, if the epoch allows that change.</summary>
+    private Member RequireMember(ConfigurationCommand command)
     {
         Require(!HasEnded, "epoch-ended", current.Epoch);
         var member = current.Find(command.Member)
             ?? throw BuiltInError.Reject("member-unknown", command.Member, current.Epoch);
         Require(IsProgramAgreed || command is DeclareProgram or RenewVotingKey, "program-not-declared");
-        next = command switch
-        {
-            Propose propose => Open(member, propose, now),
-            Respond respond => Count(member, respond, now),
-            RenewVotingKey renew => Renew(member, renew, now),
-            _ => Declare(member, (DeclareProgram)command),
-        };
-        return command is Respond { Id: var id } ? ConfigurationProposal.ProposerOf(id) : member.Name;
+        return member;
     }
 
     private ClusterConfiguration? Open(Member member, Propose propose, Instant now)

@@ -13,7 +13,7 @@ namespace OrleansPbft.Services;
 [JsonDerivedType(typeof(ReadHistory), "history")]
 [JsonDerivedType(typeof(EraseBody), "erase")]
 [JsonDerivedType(typeof(SignCheckpoint), "sign")]
-internal abstract record LedgerCommand
+internal closed record LedgerCommand
 {
     /// <exception cref="OperationRejectedException">The bytes are not a valid command.</exception>
     public static LedgerCommand Decode(ReadOnlySpan<byte> operation)

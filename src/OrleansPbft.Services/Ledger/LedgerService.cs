@@ -3,6 +3,7 @@ using System.Buffers.Binary;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
@@ -282,26 +283,19 @@ internal sealed class LedgerService(
 
     private void Read(LedgerCommand command, ClientId? reader, IBufferWriter<byte> result)
     {
-        switch (command)
+        Action answer = command switch
         {
-            case ReadLedgerRange:
-                result.Write(JsonSerializer.SerializeToUtf8Bytes(Range, LedgerJson.Default.LedgerRange));
-                break;
-            case ReadTiles tiles:
-                WriteTiles(tiles, result);
-                break;
-            case ReadEntry entry:
-                WriteEntry(Retained(entry.Index), entry.Offset, reader, result);
-                break;
-            case FindEntry call:
-                result.Write(JsonSerializer.SerializeToUtf8Bytes(_store.Find(call), LedgerJson.Default.NullableInt64));
-                break;
-            case ReadHistory history:
-                result.Write(JsonSerializer.SerializeToUtf8Bytes(Find(history), LedgerJson.Default.HistoryPage));
-                break;
-            default:
-                throw BuiltInError.Reject(command is EraseBody ? "erasure-not-read-only" : "signature-not-ordered");
-        }
+            ReadLedgerRange => () => Write(Range, LedgerJson.Default.LedgerRange),
+            ReadTiles tiles => () => WriteTiles(tiles, result),
+            ReadEntry entry => () => WriteEntry(Retained(entry.Index), entry.Offset, reader, result),
+            FindEntry call => () => Write(_store.Find(call), LedgerJson.Default.NullableInt64),
+            ReadHistory history => () => Write(Find(history), LedgerJson.Default.HistoryPage),
+            EraseBody => throw BuiltInError.Reject("erasure-not-read-only"),
+            SignCheckpoint => throw BuiltInError.Reject("signature-not-ordered"),
+        };
+        answer();
+
+        void Write<T>(T value, JsonTypeInfo<T> type) => result.Write(JsonSerializer.SerializeToUtf8Bytes(value, type));
     }
 
     private void WriteTiles(ReadTiles tiles, IBufferWriter<byte> result)
