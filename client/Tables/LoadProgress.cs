@@ -49,7 +49,7 @@ internal sealed class LoadProgress : IDisposable
     private const int CheckedBytes = 12;
 
     private readonly SafeFileHandle _file;
-    private RowProgress _load; // record 0, with the retention in place of a time, and 1 as its attempt for IsHandedOver
+    private LoadRecord _load;
 
     private LoadProgress(string path, SafeFileHandle file)
     {
@@ -67,7 +67,7 @@ internal sealed class LoadProgress : IDisposable
 
         if (RandomAccess.GetLength(file) != OffsetOf(Binding.Rows + 1))
             throw Damaged();
-        _load = Read(0);
+        _load = LoadRecord.Of(Read(0));
     }
 
     public string Path { get; }
@@ -75,13 +75,13 @@ internal sealed class LoadProgress : IDisposable
     public LoadBinding Binding { get; }
 
     /// <summary>The shortest retention of call ids that any run of this load has seen, in seconds.</summary>
-    public long Retention => _load.SentAt;
+    public long Retention => _load.Retention;
 
     /// <summary>
     /// True once a file of rejected rows has been loaded. Its rows may be corrected or removed, so the first file must
     /// not send them any more.
     /// </summary>
-    public bool IsHandedOver => _load.Attempt == 1;
+    public bool IsHandedOver => _load.IsHandedOver;
 
     /// <summary>Creates the file of a new load. The file never appears incomplete, and never replaces another.</summary>
     /// <exception cref="IOException">The file exists, or another run is creating it.</exception>
@@ -104,8 +104,9 @@ internal sealed class LoadProgress : IDisposable
                 Array.Fill(bytes, (byte)'\n');
                 JsonSerializer.SerializeToUtf8Bytes(binding).CopyTo(bytes, 0);
                 file.Write(bytes);
-                for (var row = 0L; row <= binding.Rows; row++)
-                    file.Write(Encode(row, new(RowState.Open, 0, row == 0 ? int.MaxValue : 0), bytes));
+                file.Write(Encode(0, new LoadRecord(int.MaxValue, IsHandedOver: false).AsRow(), bytes));
+                for (var row = 1L; row <= binding.Rows; row++)
+                    file.Write(Encode(row, new(RowState.Open, 0), bytes));
                 file.Flush();
                 FileSync.Flush(file.SafeFileHandle, unfinished);
             }
@@ -156,8 +157,11 @@ internal sealed class LoadProgress : IDisposable
     }
 
     /// <summary>Notes what holds from this run on. The first <see cref="Flush"/> makes it durable.</summary>
-    public void BeginRun(int retentionSeconds, bool handsOver) =>
-        Write(0, _load = new(RowState.Open, IsHandedOver || handsOver ? 1 : 0, Math.Min(Retention, retentionSeconds)));
+    public void BeginRun(int retentionSeconds, bool handsOver)
+    {
+        _load = new(Math.Min(Retention, retentionSeconds), IsHandedOver || handsOver);
+        Write(0, _load.AsRow());
+    }
 
     public RowProgress Read(long row)
     {
@@ -200,4 +204,12 @@ internal sealed class LoadProgress : IDisposable
         new(
             $"{Path} is damaged, or is no progress file. Without it, nobody can tell which rows have run. Check the grains before you load any row again."
         );
+
+    /// <summary>Record 0, which describes the whole load in the layout of a row's record.</summary>
+    private readonly record struct LoadRecord(long Retention, bool IsHandedOver)
+    {
+        public static LoadRecord Of(RowProgress stored) => new(stored.SentAt, stored.Attempt == 1);
+
+        public RowProgress AsRow() => new(RowState.Open, IsHandedOver ? 1 : 0, Retention);
+    }
 }

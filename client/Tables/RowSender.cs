@@ -17,11 +17,13 @@ internal enum RowEnd
 
     /// <summary>The row may have run.</summary>
     InDoubt,
+
+    /// <summary>The run has not left the row yet, and sends it now.</summary>
+    SendAgain,
 }
 
-/// <param name="End">Null if the row is to be sent now.</param>
 /// <param name="Progress">What to record for the row.</param>
-internal sealed record RowResult(RowEnd? End, RowProgress Progress, string Reason = "")
+internal sealed record RowResult(RowEnd End, RowProgress Progress, string Reason = "")
 {
     /// <summary>Why the whole run must end; null if it goes on.</summary>
     public Exception? Failure { get; init; }
@@ -56,12 +58,12 @@ internal sealed class RowSender(GrainClient grains, string load, long retention,
             return outcome.Status switch
             {
                 CallIdStatus.Done => new(RowEnd.LoadedEarlier, sent with { State = RowState.Done }),
-                CallIdStatus.Failed => new(End: null, new(RowState.Open, sent.Attempt + 1)),
+                CallIdStatus.Failed => new(RowEnd.SendAgain, new(RowState.Open, sent.Attempt + 1)),
                 // That proves nothing. Only a repetition does, while the replicas would still know the id.
-                _ when IsKept(sent) => new(End: null, sent),
+                _ when IsKept(sent) => new(RowEnd.SendAgain, sent),
                 // The user's check covers only the attempt that the file lists, and none that was sent since.
                 _ when ResendsInDoubt && row.InDoubtSince == sent.SentAt => new(
-                    End: null,
+                    RowEnd.SendAgain,
                     sent with
                     {
                         State = RowState.Open,
@@ -126,7 +128,7 @@ internal sealed class RowSender(GrainClient grains, string load, long retention,
         async Task<RowResult> AttemptAsync()
         {
             if (!IsKept(sent))
-                return mayHaveRun ? Expired(row, sent) : new(End: null, sent with { State = RowState.Open });
+                return mayHaveRun ? Expired(row, sent) : new(RowEnd.SendAgain, sent with { State = RowState.Open });
             var before = mayHaveRun;
             mayHaveRun = true;
             try

@@ -194,7 +194,7 @@ internal sealed record TableLoad(string Grain, string Method, string File, Table
 
         void OnEnded(TableRow row, RowResult result)
         {
-            var count = ++counts[(int)result.End!.Value];
+            var count = ++counts[(int)result.End];
             if (result.Progress.State != RowState.Done)
                 rejected.Add(row, result);
             if (result.Progress.State != RowState.Done && count <= MaxShownRows)

@@ -152,7 +152,7 @@ internal sealed class TableLoader(
         _failure ??= result.Failure;
         if (result.Progress != entry.Progress)
             progress.Write(entry.Row.Number, entry.Progress = result.Progress);
-        if (result.End is null)
+        if (result.End == RowEnd.SendAgain)
         {
             entry.IsRepeatable = true;
             _ready.Enqueue(entry);

@@ -15,44 +15,6 @@ internal static partial class Log
     );
 
     /// <summary>
-    /// An attempt at an outbox request has failed. Each handler logs three entries, and then one every 10 s.
-    /// </summary>
-    [LoggerMessage(
-        1410,
-        LogLevel.Warning,
-        "Attempt {Attempt} of the request {Request} {Id} of the outbox has failed. It is retried while it waits.{Suppressed}"
-    )]
-    public static partial void OutboxAttemptFailed(
-        this ILogger log,
-        Exception reason,
-        string request,
-        Guid id,
-        int attempt,
-        string suppressed
-    );
-
-    /// <summary>
-    /// A handler completed an outbox request that had expired, been ended or been answered. The grain may not know what
-    /// the handler did.
-    /// </summary>
-    [LoggerMessage(
-        1411,
-        LogLevel.Warning,
-        "The request {Request} {Id} of the outbox was handled, but no longer waited. It has expired, the operator has ended it, or an earlier answer was accepted"
-    )]
-    public static partial void OutboxAnswerLate(this ILogger log, string request, Guid id);
-
-    /// <summary>
-    /// A handler has succeeded, but its answer cannot be delivered. The grain receives <c>AnswerUnusable</c>.
-    /// </summary>
-    [LoggerMessage(
-        1412,
-        LogLevel.Warning,
-        "The request {Request} {Id} of the outbox was carried out, but its grain cannot get the answer. {Reason}"
-    )]
-    public static partial void OutboxAnswerUnusable(this ILogger log, string request, Guid id, string reason);
-
-    /// <summary>
     /// The silo stops, because it runs a local cluster and a second silo has joined its Orleans cluster.
     /// </summary>
     [LoggerMessage(1020, LogLevel.Critical, "This silo stops. {Reason}")]
