@@ -414,7 +414,7 @@ internal sealed class ProjectionStore(
             RowId = row.Id,
             Grain = ToStorable($"{row.Location.Grain}"),
             CollectionId = row.Location.CollectionId,
-            Reason = ToStorable(GrainFailure.Shorten(row.Refusal!, MaxReasonChars)),
+            Reason = ToStorable(FailureText.Shorten(row.Refusal!, MaxReasonChars)),
             Location = FeedCursor.EncodeKey(row.Location.Text),
             Generation = generation,
         };

@@ -1,5 +1,3 @@
-using OrleansPbft.Client;
-
 namespace OrleansPbft;
 
 /// <summary>Looks up what has become of a call with an id.</summary>

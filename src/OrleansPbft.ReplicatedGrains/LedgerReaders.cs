@@ -1,7 +1,4 @@
 using System.Text.Json;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -15,7 +12,7 @@ internal sealed class LedgerReaders(
     GrainClasses classes,
     RoleAuthorityList authority,
     ClusterId cluster,
-    int format
+    GrainFormat format
 )
 {
     /// <summary>Arguments and results tell as much as the values in a history do, so they need the same rights.</summary>
@@ -48,7 +45,7 @@ internal sealed class LedgerReaders(
         if (
             new RemovalTimes(state).Find(type)?.IsAfter(recorded.Time.Microseconds, recorded.Sequence.Value) == true
             || Array.Exists(keys, shown => position < FindErasure(new(type, shown)))
-            || (format > 1 && IsOfFeed(call))
+            || (format.HidesRemovals && IsOfFeed(call))
         )
             return false;
         return isOwn

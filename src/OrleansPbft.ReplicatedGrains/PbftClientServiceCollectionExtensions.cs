@@ -2,7 +2,6 @@ using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using OrleansPbft;
-using OrleansPbft.Client;
 using OrleansPbft.Gateway;
 using OrleansPbft.ReplicatedGrains;
 

@@ -2,7 +2,6 @@ using System.Diagnostics.CodeAnalysis;
 using Orleans.Concurrency;
 using OrleansPbft.Gateway;
 using OrleansPbft.ReplicatedGrains;
-using OrleansPbft.Services;
 using OrleansPbft.Testing;
 
 namespace OrleansPbft;
@@ -36,7 +35,7 @@ namespace OrleansPbft;
 [StatelessWorker] // this and [Reentrant] apply only to the Orleans activation that forwards calls to the replicas
 [Reentrant]
 [RequiresReplica(IsReplicated = true)]
-public abstract class ReplicatedGrain : IGrainBase
+public abstract class ReplicatedGrain : IGrainBase, IGrainInstance
 {
     private readonly GrainActivation _activation;
 
@@ -52,6 +51,8 @@ public abstract class ReplicatedGrain : IGrainBase
 
     /// <inheritdoc/>
     IGrainContext IGrainBase.GrainContext => Activation.Context;
+
+    GrainPath IGrainPathSource.Path => Activation.Path;
 
     internal GrainActivation Activation => _activation.RequireOpen();
 
@@ -217,7 +218,9 @@ public abstract class ReplicatedGrain : IGrainBase
                 .Select(static name => new ReminderHandle(name)),
         ]);
 
-    internal IEnumerable<string>? ListOwners() => Owners;
+    IEnumerable<string>? IGrainInstance.ListOwners() => Owners;
+
+    void IGrainInstance.OnCallEnding() => OnCallEnding();
 
     /// <summary>Runs after the grain is activated, and after each method that is not read-only has returned.</summary>
     internal virtual void OnCallEnding() { }
@@ -321,7 +324,7 @@ public abstract class ReplicatedGrain : IGrainBase
         where TGrain : IReplicatedGrain =>
         GrainRecord.ListKeys(
             Transaction.State,
-            Transaction.Classes.Get(GrainInterface.Of(typeof(TGrain)).Name),
+            Transaction.Classes.Get(GrainInterface.Of(typeof(TGrain)).Name).Name,
             after,
             limit
         );

@@ -1,35 +1,12 @@
 using System.Text.Json;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
-
-/// <summary>
-/// Receives notifications about the grains of a replica. The methods run outside of grain calls, and must not throw.
-/// </summary>
-internal interface IGrainServiceObserver
-{
-    /// <summary>An ordered operation that called grains has ended.</summary>
-    void OnEnded(GrainOperationTrace operation);
-
-    /// <summary>A reminder, a one-way call or a nested call has failed, and no client learns of it.</summary>
-    void OnFailed(string call, Exception failure);
-
-    /// <summary>The outbox may have new requests.</summary>
-    void OnOutboxChanged();
-}
 
 /// <summary>
 /// The replicated grains as one service of a replica. A <see cref="GrainRunner"/> tries their calls, and the
 /// <see cref="GrainOutcomeApplier"/> follows the agreed outcomes. This class connects those two with the rest of the silo.
 /// </summary>
-/// <param name="clock">Notified when scheduled work is due; null if no scheduler polls are sent.</param>
-internal sealed class ReplicatedGrainService(
-    GrainClasses classes,
-    ReminderClock? clock = null,
-    IGrainServiceObserver? observer = null
-)
+internal sealed class ReplicatedGrainService
     : IEndorsedService,
         ILedgerAccess,
         ICallRecorder,
@@ -41,9 +18,23 @@ internal sealed class ReplicatedGrainService(
 {
     public const string TableName = ExportedEntry.GrainsTable;
 
-    private readonly GrainOutcomeApplier _applier = new(new(), clock, observer, GrainFeatures.Rows, state =>
-        GrainFeatures.ForBatches(new(state, classes, observer))
-    );
+    private readonly GrainClasses _classes;
+    private readonly WorkClock? _clock;
+    private readonly IGrainServiceObserver? _observer;
+    private readonly GrainOutcomeApplier _applier;
+
+    /// <param name="clock">Notified when scheduled work is due; null if no scheduler polls are sent.</param>
+    public ReplicatedGrainService(GrainClasses classes, WorkClock? clock = null, IGrainServiceObserver? observer = null)
+    {
+        (_classes, _clock, _observer) = (classes, clock, observer);
+        _applier = new(
+            new(),
+            clock,
+            observer,
+            new IndexBacklog(() => classes.Indexes.CountUnindexed(Values)),
+            new UpgradePoll(IsOutdated)
+        );
+    }
 
     public string Name => TableName;
 
@@ -63,11 +54,7 @@ internal sealed class ReplicatedGrainService(
     public IClientList? ListedClients { get; set; }
 
     /// <summary>The removals that the members have approved. Set this before <see cref="Restore"/>.</summary>
-    public RemovalConsent Removals
-    {
-        get => Feature<UpgradePoll>().Removals;
-        set => Feature<UpgradePoll>().Removals = value;
-    }
+    public RemovalConsent Removals { get; set; } = RemovalConsent.None;
 
     /// <inheritdoc cref="GrainOutcomeApplier.Members"/>
     public MemberKeys Members
@@ -76,12 +63,12 @@ internal sealed class ReplicatedGrainService(
         set => _applier.Members = value;
     }
 
-    /// <summary>The cluster's options, for checking stored data against its limits.</summary>
+    /// <summary>The cluster's options, for its format and its limits. Set this before <see cref="Restore"/>.</summary>
     public ProtocolOptions Options
     {
-        get;
-        set => (field, Feature<UpgradePoll>().FormatVersion) = (value, value.FormatVersion);
-    } = new() { Cluster = new(4) };
+        get => field ?? throw new InvalidOperationException("The grains do not know their cluster's options yet.");
+        set;
+    }
 
     public IReadOnlyDictionary<string, int> Waiting => Feature<OutboxBacklog>().Waiting;
 
@@ -112,17 +99,17 @@ internal sealed class ReplicatedGrainService(
     public IEnumerable<GrainCallTrace> CallsIn(long sequence) => _applier.CallsIn(sequence);
 
     public ICallRunner CreateRunner(ProtocolOptions options, OperationFailureHandler onFailed) =>
-        new GrainRunner(classes, options, GetSettings)
+        new GrainRunner(_classes, options, GetSettings)
         {
             OnFailed = onFailed,
-            Observer = observer,
-            Clock = clock,
+            Observer = _observer,
+            Clock = _clock,
         };
 
     public IReadOnlyList<string> FindLosses(StateTable saved) =>
-        StoredStateCheck.FindLosses(classes, saved, Options, Removals);
+        UpgradeCheck.FindLosses(_classes, saved, Options, Removals);
 
-    public UpgradePreview Preview(StateTable saved) => StoredStateCheck.Preview(classes, saved, Options, Removals);
+    public UpgradePreview Preview(StateTable saved) => UpgradeCheck.Preview(_classes, saved, Options, Removals);
 
     public bool IsPoll(ReadOnlySpan<byte> operation) => WorkScheduler.IsPoll(operation);
 
@@ -154,7 +141,7 @@ internal sealed class ReplicatedGrainService(
     public JsonElement Inspect(GrainCall call)
     {
         using var culture = CommonCulture.Enter();
-        var runner = new GrainRunner(classes, Options, GetSettings);
+        var runner = new GrainRunner(_classes, Options, GetSettings);
         runner.Open(State);
         return JsonElement.Parse(runner.Inspect(call).Span);
     }
@@ -168,17 +155,17 @@ internal sealed class ReplicatedGrainService(
     public ReplicatedGrainService CopyRecord(GrainPath grain)
     {
         var copy = CopyRecords(grain.Name, [grain.Key]);
-        _ = new WorkStore(Values).FindWorkOf(classes.Resolve(grain).Path, copy.Values);
+        _ = new WorkStore(Values).FindWorkOf(_classes.Resolve(grain).Path, copy.Values);
         return copy;
     }
 
     /// <summary>Like <see cref="CopyRecord"/>, for the grains of a page, and without their waiting work.</summary>
     public ReplicatedGrainService CopyRecords(string grain, IEnumerable<string> keys)
     {
-        var copy = new ReplicatedGrainService(classes) { Members = Members };
+        var copy = new ReplicatedGrainService(_classes) { Members = Members, Options = Options };
         foreach (var key in keys)
         {
-            var path = $"{classes.Resolve(new(grain, key)).Path}";
+            var path = $"{_classes.Resolve(new(grain, key)).Path}";
             if (Values.FindBytes(path) is { } record)
                 copy.Values.PutBytes(path, record.Span);
         }
@@ -190,22 +177,22 @@ internal sealed class ReplicatedGrainService(
     public ReplicatedGrainService CopyEntries(GrainPath grain, EntryQuery query)
     {
         var copy = CopyRecord(grain);
-        var (found, path) = classes.Resolve(grain);
+        var (found, path) = _classes.Resolve(grain);
         using var culture = CommonCulture.Enter();
-        using var transaction = new GrainTransaction(classes, Values, operation: null, caller: null, budget: null);
+        using var transaction = new GrainTransaction(_classes, Values, GrainFormat.Of(Options));
         new CollectionReader(transaction, found, path, query).CopyTo(copy.Values);
         return copy;
     }
 
     bool ILedgerAccess.MayRead(ClientId reader, RecordedCall call) =>
-        new LedgerReaders(Values, classes, RoleAuthority, Cluster, Options.FormatVersion).MayRead(reader, call);
+        new LedgerReaders(Values, _classes, RoleAuthority, Cluster, GrainFormat.Of(Options)).MayRead(reader, call);
 
     bool ILedgerAccess.IsNamed(ClientId client) => ClientDirectory.Contains(Values, client);
 
     IEnumerable<IEnumerable<byte[]>> IPrefetchedService.PredictKeys(
         IEnumerable<(ClientId Client, ReadOnlyMemory<byte> Bytes)> operations,
         RowCache cache
-    ) => new RowPredictor(classes, cache).Predict(operations);
+    ) => new RowPredictor(_classes, GrainFeatures.Create(), cache).Predict(operations);
 
     IEnumerable<byte[]> IPrefetchedService.PredictExpiring(
         Instant now,
@@ -234,6 +221,9 @@ internal sealed class ReplicatedGrainService(
             };
 
     private T Feature<T>() => _applier.Features.OfType<T>().Single();
+
+    private bool IsOutdated() =>
+        GrainFeatures.Create().Any(feature => feature.IsOutdated(Values, _classes, Removals, GrainFormat.Of(Options)));
 
     private GrainSettings GetSettings() =>
         new($"{Cluster}", RoleAuthority, ListedClients, Members, _applier.MayHaveHidden, _applier.Restores, Removals);

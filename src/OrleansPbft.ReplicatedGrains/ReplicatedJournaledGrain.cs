@@ -51,7 +51,7 @@ public abstract class ReplicatedJournaledGrain<TState, TEvent> : ReplicatedGrain
 
     private IPersistentState<TState> Storage => (IPersistentState<TState>)Activation.Facet(GrainFacet.DefaultState);
 
-    private EventJournal<TEvent> Journal => (EventJournal<TEvent>)Activation.Facet(GrainFacet.Journal);
+    private EventJournal<TEvent> Journal => (EventJournal<TEvent>)Activation.Facet(GrainRecord.Journal);
 
     /// <summary>
     /// Raises an event, which is applied to <see cref="TentativeState"/> at once, and to <see cref="State"/> when the

@@ -1,4 +1,3 @@
-using OrleansPbft.Client;
 using static OrleansPbft.GrainDataExtensions;
 
 namespace OrleansPbft;

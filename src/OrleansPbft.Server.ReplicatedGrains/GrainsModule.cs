@@ -19,7 +19,7 @@ internal sealed class GrainsModule : IGrainsModule
     {
         services.AddSingleton(new ProgramScanner(services));
         services.TryAddSingleton(CreateClasses);
-        services.TryAddSingleton<ReminderClock>();
+        services.TryAddSingleton<WorkClock>();
         services.TryAddSingleton<GrainMonitor>();
         services.TryAddSingleton(static provider => provider.GetRequiredService<SiloClients>().Application);
         AddForwarding(services, static provider => provider.GetRequiredService<SiloNodes>().Stopped);
@@ -36,7 +36,7 @@ internal sealed class GrainsModule : IGrainsModule
         TypesIn(silo).Any()
             ? new(GrainCall.Service, static provider => new ReplicatedGrainService(
                 provider.GetRequiredService<GrainClasses>(),
-                provider.GetRequiredService<ReminderClock>(),
+                provider.GetRequiredService<WorkClock>(),
                 provider.GetRequiredService<GrainMonitor>()
             ))
             : null;
@@ -82,7 +82,7 @@ internal sealed class GrainsModule : IGrainsModule
         OrderedStore store,
         string? defaultDomain
     ) =>
-        new GrainImport(silo.GetRequiredService<GrainClasses>(), store, empty.Options)
+        new GrainImport(silo.GetRequiredService<GrainClasses>(), store, empty.Options, GrainFeatures.CreateChecked())
         {
             RoleAuthority = empty.Services.OfType<ReplicatedGrainService>().Single().RoleAuthority,
             DefaultDomain = defaultDomain,

@@ -1,4 +1,6 @@
 using System.Buffers;
+using System.Runtime.InteropServices;
+using MessagePack;
 
 namespace OrleansPbft.Services;
 
@@ -23,6 +25,24 @@ internal sealed class MessagePackBuffer : IDisposable
     {
         (var buffer, _free) = (_free ?? new(), null);
         return buffer;
+    }
+
+    /// <summary>Inserts the header of an array or a map whose elements were counted while they were written.</summary>
+    /// <param name="start">How many bytes were written and flushed before the first element.</param>
+    public void InsertHeader(ref MessagePackWriter writer, int start, int count, bool isMap)
+    {
+        writer.Flush();
+        var length = Bytes.WrittenCount - start;
+        if (isMap)
+            writer.WriteMapHeader(count);
+        else
+            writer.WriteArrayHeader(count);
+        writer.Flush();
+        var bytes = MemoryMarshal.AsMemory(Bytes.WrittenMemory).Span[start..];
+        var header = Scratch.AsSpan(0, bytes.Length - length);
+        bytes[length..].CopyTo(header);
+        bytes[..length].CopyTo(bytes[header.Length..]);
+        header.CopyTo(bytes);
     }
 
     public void Dispose()

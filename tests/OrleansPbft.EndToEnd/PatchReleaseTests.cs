@@ -56,7 +56,7 @@ public sealed class PatchReleaseTests : IDisposable
     private static readonly (string File, string Old, string New)[] Corrections =
     [
         (
-            "ReplicatedGrains/GrainMeter.cs",
+            "GrainStore/Metering/CallBudget.cs",
             "{GrainPrices.MaxSteps} steps, so it was stopped.",
             $"{{GrainPrices.MaxSteps}} steps, so it was stopped. {NewAdvice}"
         ),
@@ -192,7 +192,7 @@ public sealed class PatchReleaseTests : IDisposable
     }
 
     private static (string, string, string) Change(string price, int from, int to) =>
-        ("ReplicatedGrains/GrainPrices.cs", $" {price} = {from};", $" {price} = {to};");
+        ("GrainStore/Metering/GrainPrices.cs", $" {price} = {from};", $" {price} = {to};");
 
     private static GrainCall Increment(int searches) =>
         new("Counter", "main", "Increment", [JsonSerializer.SerializeToElement(searches)]);

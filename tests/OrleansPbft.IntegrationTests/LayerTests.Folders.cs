@@ -30,21 +30,6 @@ public sealed partial class LayerTests
             State/Tables: . Checkpoints Endorsement Primitives State/Rows State/Snapshots
             Synchronization: . Agreement Checkpoints Endorsement Messages Primitives Quorums Scheduling State State/Rows State/Snapshots State/Tables
             """,
-        ["ReplicatedGrains"] = """
-            .: Applier Calls Classes CompilerServices Execution Features Roles Scheduling Serialization Storage Upgrades
-            Applier: . Classes Scheduling
-            Calls: . Classes CompilerServices Execution Features Serialization
-            Classes: . Calls Execution Features Serialization Storage
-            CompilerServices: . Calls Serialization Storage
-            Execution: . Applier Calls Classes Features Roles Scheduling Serialization Storage Upgrades
-            Features: . Applier Calls Classes CompilerServices Execution Roles Scheduling Serialization Storage Upgrades
-            Roles: . Applier Classes Execution Features Storage
-            Scheduling: . Applier Classes Execution Features Roles Serialization Storage Upgrades
-            Serialization: . Calls Classes CompilerServices Execution Features Storage Upgrades
-            Storage: . Applier Calls Classes CompilerServices Execution Serialization
-            Testing: . Applier Calls Classes Features Roles Scheduling Serialization Storage Upgrades
-            Upgrades: . Applier Classes Execution Features Roles Scheduling Serialization Storage
-            """,
         ["Server"] = """
             .: Epochs Replicas Upgrades
             Clients: . Epochs Grains Options Replicas Routing Transport/ClientPort

@@ -27,15 +27,22 @@ public sealed partial class LayerTests
             "Sockets | . Connections Grains Ledger Requests Telemetry | Configuration"
         ),
         ["Gateway"] = (Client, "."),
-        ["ReplicatedGrains"] = ($"{Client} Gateway", null),
-        ["Projections"] = ($"{Client} ReplicatedGrains", "."),
+        ["GrainStore"] = (
+            Client,
+            "Metering | Encoding | Grains | Batches | Roles | Streams | Events | History | CallIds | Indexes | Migrations | Work | Outbox | ."
+        ),
+        ["ReplicatedGrains"] = (
+            $"{Client} Gateway GrainStore",
+            "Abstractions | CompilerServices | Serialization | Keys | Calls | Classes | Execution | Schemas | Upgrades | Features | Runner | Clients | . | Testing"
+        ),
+        ["Projections"] = ($"{Client} GrainStore ReplicatedGrains", "."),
         ["AspNetCore"] = (Client, "."),
         ["Admin"] = (Client, "Exporters | Documents | ."),
         ["Storage"] = ("Core Security Services", "Files Journal Rows | Backups | . | Recovery"),
         ["Node"] = ($"{Client} Admin Storage", "Faults | EventLoop | Telemetry | . Epochs"),
         ["Server"] = ($"{Client} Gateway AspNetCore Admin Storage Node", null),
         ["Server.ReplicatedGrains"] = (
-            $"{Client} Gateway ReplicatedGrains AspNetCore Admin Node Server",
+            $"{Client} Gateway GrainStore ReplicatedGrains AspNetCore Admin Node Server",
             "Clients Replicas Upgrades | HttpApi | ."
         ),
     };

@@ -64,7 +64,10 @@ internal sealed class StoredRoutes(Pair<GeneratedProgram> programs, DirectoryInf
         using var services = new ServiceCollection()
             .AddSingleton(provider => new GrainClasses(grains, provider))
             .BuildServiceProvider();
-        var service = new ReplicatedGrainService(services.GetRequiredService<GrainClasses>());
+        var service = new ReplicatedGrainService(services.GetRequiredService<GrainClasses>())
+        {
+            Options = new() { Cluster = new(4) },
+        };
         var empty = new ReplicatedState(new() { Cluster = new(4) }, default, service);
         var imported = new StateImport(empty, services, static _ => { }) { AllowsRemovals = true }
             .Run(path)

@@ -3,6 +3,7 @@ using System.Diagnostics.Metrics;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using OrleansPbft.Core;
+using OrleansPbft.GrainStore;
 using OrleansPbft.Node;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Server;
@@ -13,12 +14,10 @@ namespace OrleansPbft.Attacks;
 internal sealed record StepReport(TimeSpan LongestStep, string Cause);
 
 /// <summary>An ordinary silo that tells the benchmark what its replica has handled, and attacks its peers on command.</summary>
-internal sealed class ProbedSilo(
-    SiloNodes nodes,
-    CurrentEpoch epochs,
-    ReminderClock reminders,
-    IServiceProvider services
-) : IHostedService, ILoopObserver, IDisposable
+internal sealed class ProbedSilo(SiloNodes nodes, CurrentEpoch epochs, WorkClock reminders, IServiceProvider services)
+    : IHostedService,
+        ILoopObserver,
+        IDisposable
 {
     private readonly ConcurrentDictionary<string, long> _metrics = [];
     private readonly MeterListener _listener = new();

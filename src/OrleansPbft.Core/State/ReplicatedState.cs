@@ -403,12 +403,11 @@ internal sealed class ReplicatedState
         // The primary's clock may stand still or go back. The agreed time never does.
         var time = Instant.Max(batch.Timestamp, new(LastTimestamp.Microseconds + 1));
         var options = OptionsAt?.Invoke(sequence) ?? Options;
-        return new(default, time, sequence, Position: 0, Seed: 0)
+        return new(default, time, sequence, Position: 0, Seed: 0, options.FormatVersion)
         {
             IsStateFull = Size >= options.MaxStateBytes,
             IsStateNearlyFull = Size >= StateQuota.NearLimit(options.MaxStateBytes),
             Quota = Quota,
-            FormatVersion = options.FormatVersion,
         };
     }
 

@@ -1,8 +1,6 @@
 using System.Diagnostics;
 using Orleans.CodeGeneration;
 using Orleans.Serialization.Invocation;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
 

@@ -1,10 +1,7 @@
 using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Runtime.ExceptionServices;
-using System.Text;
 using System.Text.Json;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -14,8 +11,6 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </summary>
 internal static class GrainFailure
 {
-    private const int MaxMessageChars = 4000;
-
     private static readonly ConditionalWeakTable<Type, FieldsCodec> Fields = [];
     private static readonly ConditionalWeakTable<Type, string> NamedTuples = [];
     private static readonly ConditionalWeakTable<Exception, Exception> Originals = []; // by copy
@@ -75,10 +70,6 @@ internal static class GrainFailure
             ? message[..(end + name.Length + 3)]
             : message;
     }
-
-    /// <summary>Truncates a message, and replaces unpaired surrogates so that the result is valid Unicode.</summary>
-    public static string Shorten(string message, int chars = MaxMessageChars) =>
-        Encoding.UTF8.GetString(Encoding.UTF8.GetBytes(message[..Math.Min(message.Length, chars)]));
 
     /// <summary>Awaits a call, and throws the grain's own exception if this program has its type.</summary>
     public static async Task<T> RethrowAsync<T>(Task<T> call, ValueReader reader)
@@ -155,9 +146,10 @@ internal static class GrainFailure
         failure is not (AggregateException or TypeInitializationException);
 
     private static string? ParameterOf(Exception failure) =>
-        failure is ArgumentException { ParamName: { } parameter } ? Shorten(parameter) : null;
+        failure is ArgumentException { ParamName: { } parameter } ? FailureText.Shorten(parameter) : null;
 
-    private static string WithoutSeparator(string text) => Shorten(text).Replace(GrainClient.DetailsSeparator, ' ');
+    private static string WithoutSeparator(string text) =>
+        FailureText.Shorten(text).Replace(GrainClient.DetailsSeparator, ' ');
 
     /// <summary>Returns the end of a rejection: the exception's details, or the reason why they cannot be sent.</summary>
     private static string Describe(Exception failure)

@@ -7,7 +7,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// A reference to a replicated grain. It passes each interface call to the factory that created it. It is an
 /// <see cref="IGrainBase"/> because that is how Orleans' <c>GetPrimaryKey</c> and <c>AsReference</c> find its id.
 /// </summary>
-internal class GrainProxy : DispatchProxy, IGrainBase
+internal class GrainProxy : DispatchProxy, IGrainBase, IGrainPathSource
 {
     // One proxy for each interface. Cloning a proxy is much faster than DispatchProxy.Create.
     private static readonly ConditionalWeakTable<Type, GrainProxy> Prototypes = [];
@@ -19,8 +19,7 @@ internal class GrainProxy : DispatchProxy, IGrainBase
 
     public string? CallId { get; private set; }
 
-    IGrainContext IGrainBase.GrainContext =>
-        field ??= new ReplicatedGrainContext(_factory, _contract, Path, activation: null);
+    IGrainContext IGrainBase.GrainContext => field ??= new ReplicatedGrainContext(_factory, _contract, Path);
 
     /// <param name="type">
     /// The interface for the proxy to implement, which must extend <paramref name="contract"/>; null for the contract
@@ -49,6 +48,16 @@ internal class GrainProxy : DispatchProxy, IGrainBase
         var copy = (GrainProxy)MemberwiseClone();
         copy.CallId = callId;
         return copy;
+    }
+
+    void IGrainPathSource.RequireStorable()
+    {
+        if (OrleansFallbackCodec.IsWriting)
+            throw ProxyGuard.Refuse(this);
+        if (CallId is not null)
+            throw new CodecException(
+                "is a reference with a call id, which would be lost. Pass the reference without WithCallId."
+            );
     }
 
     public override bool Equals(object? obj) => obj is GrainProxy other && other.Path == Path;

@@ -1,5 +1,4 @@
 using Orleans.CodeGeneration;
-using OrleansPbft.Client;
 
 namespace OrleansPbft.ReplicatedGrains;
 

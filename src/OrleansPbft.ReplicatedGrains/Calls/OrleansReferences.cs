@@ -9,7 +9,6 @@ using Orleans.Serialization.Cloning;
 using Orleans.Serialization.Configuration;
 using Orleans.Serialization.Serializers;
 using Orleans.Serialization.TypeSystem;
-using OrleansPbft.Client;
 using OrleansPbft.Gateway;
 
 namespace OrleansPbft.ReplicatedGrains;

@@ -1,6 +1,3 @@
-using OrleansPbft.Client;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>

@@ -7,26 +7,21 @@ namespace OrleansPbft.ReplicatedGrains;
 /// The minimal grain context that Orleans' extension methods need for a replicated grain or its reference: the grain
 /// id, casting, and deactivation. A replica has none of the other parts of an Orleans activation.
 /// </summary>
-internal sealed class ReplicatedGrainContext(
-    GrainFactoryBase factory,
-    GrainInterface contract,
-    GrainPath path,
-    GrainActivation? activation
-) : IGrainContext, IGrainReferenceRuntime
+internal class ReplicatedGrainContext(GrainFactoryBase factory, GrainInterface contract, GrainPath path)
+    : IGrainContext,
+        IGrainReferenceRuntime
 {
     public GrainId GrainId { get; } = GrainId.Create(GrainType.Create(path.Name), contract.ToIdSpan(path.Key));
 
     public GrainReference GrainReference => field ??= new Reference(GrainId, this);
 
-    public object? GrainInstance => activation?.Instance;
+    public virtual object? GrainInstance => null;
 
     public ActivationId ActivationId => throw Unsupported();
 
     public GrainAddress Address => throw Unsupported();
 
-    /// <summary>The services in which Orleans' <c>GetStreamProvider</c> finds the stream provider.</summary>
-    public IServiceProvider ActivationServices =>
-        activation is null ? throw Unsupported() : ReplicatedStreamProvider.Services;
+    public virtual IServiceProvider ActivationServices => throw Unsupported();
 
     public IGrainLifecycle ObservableLifecycle => throw Unsupported();
 
@@ -42,8 +37,10 @@ internal sealed class ReplicatedGrainContext(
         return grain is GrainProxy { CallId: { } id } ? cast.With(id) : cast;
     }
 
-    public void Deactivate(DeactivationReason deactivationReason, CancellationToken cancellationToken = default) =>
-        (activation ?? throw Unsupported()).Deactivate();
+    public virtual void Deactivate(
+        DeactivationReason deactivationReason,
+        CancellationToken cancellationToken = default
+    ) => throw Unsupported();
 
     public bool Equals(IGrainContext? other) => ReferenceEquals(this, other);
 

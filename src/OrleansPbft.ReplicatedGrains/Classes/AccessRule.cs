@@ -70,7 +70,7 @@ internal sealed class AccessRule
                 _ => member is Type,
             };
 
-        return from type in GrainClass.AncestorsOf(grain).Concat(grain.GetInterfaces())
+        return from type in TypeNames.AncestorsOf(grain).Concat(grain.GetInterfaces())
             where !TypeNames.IsOfPlatform(type)
             from member in type.GetMembers(Own).Where(static candidate => candidate is not Type).Prepend(type)
             from declared in member.CustomAttributes
@@ -83,9 +83,6 @@ internal sealed class AccessRule
             where problem is not null
             select $"{type.Name}{(member is Type ? "" : "." + member.Name)} has [{declared.AttributeType.Name.Replace("Attribute", "", StringComparison.Ordinal)}], {problem}";
     }
-
-    public static string[] Split(string? roles) =>
-        roles?.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries) ?? [];
 
     /// <summary>
     /// Returns null if the caller may call the method. Otherwise describes the allowed callers, for an error message.
@@ -121,7 +118,7 @@ internal sealed class AccessRule
             .ToArray();
         return members
             .SelectMany(static member => member.GetCustomAttributes<AuthorizeAttribute>(inherit: true))
-            .Select(rule => (Split(rule.Roles), exempt));
+            .Select(rule => (AllowReadAttribute.SplitRoles(rule.Roles), exempt));
     }
 
     /// <summary>True if a class has one of the interfaces that an attribute lists, or the list is empty.</summary>
@@ -142,7 +139,7 @@ internal sealed class AccessRule
         attribute == typeof(GrainsOnlyAttribute)
         || attribute == typeof(AllowGrainsAttribute)
         || attribute == typeof(AllowSubscribersAttribute)
-        || GrainClass
+        || TypeNames
             .AncestorsOf(attribute)
             .Concat(attribute.GetInterfaces())
             .Any(static type =>
@@ -158,7 +155,7 @@ internal sealed class AccessRule
             AllowSubscribersAttribute grains => FindProblem(grains.Subscribers),
             AuthorizeAttribute { Policy: not null } or AuthorizeAttribute { AuthenticationSchemes: not null } =>
                 "with a policy or scheme, which replicas do not know. Use Roles, or check Caller in the method.",
-            AuthorizeAttribute { Roles: { } roles } when Split(roles) is [] =>
+            AuthorizeAttribute { Roles: { } roles } when AllowReadAttribute.SplitRoles(roles) is [] =>
                 "whose Roles are empty. Name a role, or leave Roles out.",
             AuthorizeAttribute rule when rule.GetType() == typeof(AuthorizeAttribute) || OnlyNamesRoles(rule) => null,
             _ => "a rule that replicas cannot enforce. Use [Authorize] with Roles, or check Caller in the method.",

@@ -1,13 +1,4 @@
-using OrleansPbft.Services;
-
 namespace OrleansPbft.ReplicatedGrains;
-
-/// <summary>What <see cref="ClassPeriods"/> stores for one class.</summary>
-/// <param name="Days">
-/// After how many days the feature's rows expire, or 0 for never. Retained while the feature is off. Null for a feature
-/// without a retention, and in an export of rc.3.
-/// </param>
-internal readonly record struct ClassPeriod(string Grain, int Period, int? Days = null);
 
 /// <summary>Counts for each class how often an upgrade has turned a feature on or off. That count is the class's <i>period</i>.</summary>
 /// <remarks>
@@ -31,7 +22,7 @@ internal sealed class ClassPeriods
     )
     {
         _key = key;
-        _periods = state.Get<List<ClassPeriod>>(key) ?? [];
+        _periods = ClassPeriod.ReadAll(state, key);
         foreach (var grain in classes.All)
         {
             var stored = Find(grain);
@@ -55,7 +46,7 @@ internal sealed class ClassPeriods
     public void Save(ServiceState state)
     {
         if (_isOutdated)
-            state.Put(_key, _periods);
+            state.Put(_key, _periods.ToArray());
     }
 
     private ClassPeriod Find(GrainClass grain)

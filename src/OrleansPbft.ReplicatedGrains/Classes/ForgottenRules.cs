@@ -28,7 +28,7 @@ internal static class ForgottenRules
         ];
 
     private static bool HasRules(Type grain) =>
-        GrainClass
+        TypeNames
             .AncestorsOf(grain)
             .Concat(grain.GetInterfaces())
             .Where(static type => !TypeNames.IsOfPlatform(type))

@@ -181,8 +181,8 @@ internal sealed class GetterCode
         if (method is not { IsVirtual: true, IsFinal: false })
             return;
 
-        var types = owner.IsAssignableTo(typeof(ReplicatedGrain))
-            ? GrainClass.AncestorsOf(_grain.Type)
+        var types = owner.IsAssignableTo(typeof(IGrainInstance))
+            ? TypeNames.AncestorsOf(_grain.Type)
             : owner
                 .Assembly.GetTypes()
                 .Union(_grain.Type.Assembly.GetTypes())
@@ -201,9 +201,9 @@ internal sealed class GetterCode
         if (
             !type.IsGenericParameter
             && !type.IsAssignableTo(typeof(IAddressable))
-            && !type.IsAssignableTo(typeof(ReplicatedGrain))
+            && !type.IsAssignableTo(typeof(IGrainInstance))
         )
-            FollowVirtual(GrainClass.AncestorsOf(type), name: null);
+            FollowVirtual(TypeNames.AncestorsOf(type), name: null);
     }
 
     /// <remarks>An enum is stored by its names, but compared and indexed by its numbers.</remarks>

@@ -15,7 +15,7 @@ internal sealed class GrainCallbacks(Type grain)
     /// <exception cref="OperationRejectedException">
     /// The callback is not an instance method of this grain, or is a lambda, generic or overloaded.
     /// </exception>
-    public string NameOf(Delegate callback, ReplicatedGrain instance) =>
+    public string NameOf(Delegate callback, IGrainInstance instance) =>
         callback.HasSingleTarget
         && callback.Target == instance
         && !callback.Method.Name.Contains('<')
@@ -65,14 +65,14 @@ internal sealed class GrainCallbacks(Type grain)
             : Array.Find(Observers, one => TypeNames.AreSame(KnownTypes.NameOf(one.GenericTypeArguments[0]), fullName))
                 ?? Array.Find(Observers, one => TypeNames.DescribeByAlias(one.GenericTypeArguments[0]) == name);
 
-    public static Task Invoke(MethodInfo method, ReplicatedGrain instance, params object?[] arguments) =>
+    public static Task Invoke(MethodInfo method, IGrainInstance instance, params object?[] arguments) =>
         (Task)method.Invoke(instance, BindingFlags.DoNotWrapExceptions, binder: null, arguments, culture: null)!;
 
     private MethodInfo? Find(string name) =>
         _byName.GetOrAdd(
             name,
             static (name, grain) =>
-                GrainClass
+                TypeNames
                     .AncestorsOf(grain)
                     .Select(ancestor => ancestor.GetMember(name, MemberTypes.Method, TypeMember.Own))
                     .FirstOrDefault(static methods => methods.Length > 0)

@@ -1,7 +1,5 @@
 using System.Reflection;
 using Orleans.Concurrency;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -22,21 +20,22 @@ internal sealed class GrainClass
         Codecs = Codecs.For(type.Assembly);
         Constructor = new(type, Codecs);
         var fields = TypeMember
-            .Of(type, IsOurs)
+            .Of(type, TypeNames.IsOurs)
             .Where(static member => !member.IsIgnored && !GrainConstructor.IsInfrastructure(member.Field.FieldType))
             .ToLookup(member => Constructor.IsInjected(member.Field.FieldType));
-        Fields = new(type, new(fields[false], Codecs, TypeMember.RetiredBy(type, IsOurs)));
+        Fields = new(type, new(fields[false], Codecs, TypeMember.RetiredBy(type, TypeNames.IsOurs)));
         ServiceFields = [.. fields[true]];
         Upcasters = new(type);
         Facets = [.. DefaultStateOf(type), .. Constructor.Facets];
         HasActivation = type.GetInterfaceMap(typeof(IGrainBase))
             .TargetMethods.Any(static method =>
                 method.Name.EndsWith(nameof(IGrainBase.OnActivateAsync), StringComparison.Ordinal)
-                && !IsOurs(method.DeclaringType!)
+                && !TypeNames.IsOurs(method.DeclaringType!)
             );
-        IsReentrant = AncestorsOf(type)
+        IsReentrant = TypeNames
+            .AncestorsOf(type)
             .Any(static ancestor =>
-                !IsOurs(ancestor) && ancestor.IsDefined(typeof(ReentrantAttribute), inherit: false)
+                !TypeNames.IsOurs(ancestor) && ancestor.IsDefined(typeof(ReentrantAttribute), inherit: false)
             );
         (MethodInfo Declared, MethodInfo Implemented)[] mapped = GrainInterface
             .AllOf(type)
@@ -65,8 +64,9 @@ internal sealed class GrainClass
             _byName.TryAdd(entry.Method.Signature, entry);
         Indexes = GrainIndex.AllOf(this);
         // An override with a narrower type is a new slot, so the base definition would not identify it.
-        OwnersGetter = AncestorsOf(type)
-            .Where(static ancestor => !IsOurs(ancestor))
+        OwnersGetter = TypeNames
+            .AncestorsOf(type)
+            .Where(static ancestor => !TypeNames.IsOurs(ancestor))
             .Select(static ancestor => ancestor.GetMethod("get_Owners", TypeMember.Own, []))
             .FirstOrDefault(static getter => getter is { IsVirtual: true, IsFamily: true });
         History = type.GetCustomAttribute<KeepHistoryAttribute>(inherit: true);
@@ -115,10 +115,7 @@ internal sealed class GrainClass
     public KnownTypes KnownTypes => field ??= new(this);
 
     /// <summary>The key of the class's row in the <see cref="SchemaStore"/>.</summary>
-    public string SchemaKey => field ??= SchemaStore.Prefix + Name;
-
-    /// <summary>Caches the comparison with the row that a replica of this process has last seen.</summary>
-    public SchemaUpdate? LastSchemaUpdate { get; set; }
+    public string SchemaKey => field ??= SchemaLine.RowPrefix + Name;
 
     /// <summary>The fields that are stored.</summary>
     public FieldsCodec Fields { get; }
@@ -258,10 +255,6 @@ internal sealed class GrainClass
         }
     }
 
-    /// <summary>Describes what the class stores, and all that scheduled work can pass to it.</summary>
-    public string DescribeMessages() =>
-        $"{Type.IsAssignableTo(typeof(IRemindable))} {SchemaBuilder.Describe(this, MessageSlot.DeclaredBy(this))}";
-
     /// <summary>Finds the migration that a grain needs next; null if it needs none, or does not exist.</summary>
     public GrainMigration? FindMigration(GrainRecord record)
     {
@@ -306,14 +299,6 @@ internal sealed class GrainClass
     public string DescribeRefusal(GrainData data, string? key, string reader) =>
         $"{reader} may not read the {data} of {Name}{(key is null ? "" : $"/{key}")}. That needs [AllowRead(GrainData.{data})] on its class, and one of the roles that it names. With OwnerOnly, the reader must be an owner (see 'pbft docs authorization owners').";
 
-    public static IEnumerable<Type> AncestorsOf(Type? type)
-    {
-        for (; type is not null; type = type.BaseType)
-            yield return type;
-    }
-
-    public static bool IsOurs(Type type) => type == typeof(object) || type.Assembly == typeof(ReplicatedGrain).Assembly;
-
     private OperationRejectedException NoSuchMethod(string method)
     {
         var overloads = string.Join(
@@ -325,15 +310,19 @@ internal sealed class GrainClass
         );
     }
 
-    private IEnumerable<GrainFacet> DefaultStateOf(Type type)
-    {
-        foreach (var ancestor in AncestorsOf(type).Where(static candidate => candidate.IsGenericType))
+    /// <summary>Our generic base classes have the state as their first type argument, and a journal's event as their second.</summary>
+    private GrainFacet[] DefaultStateOf(Type type) =>
+        TypeNames
+            .AncestorsOf(type)
+            .LastOrDefault(static ancestor => ancestor.IsGenericType && TypeNames.IsOurs(ancestor))
+            ?.GenericTypeArguments switch
         {
-            var (kind, arguments) = (ancestor.GetGenericTypeDefinition(), ancestor.GenericTypeArguments);
-            if (kind == typeof(ReplicatedGrain<>) || kind == typeof(ReplicatedJournaledGrain<,>))
-                yield return GrainFacet.OfState(GrainFacet.DefaultState, arguments[0], Codecs);
-            if (kind == typeof(ReplicatedJournaledGrain<,>))
-                yield return GrainFacet.OfJournal(arguments[0], arguments[1], Upcasters, Codecs);
-        }
-    }
+            [var state] => [GrainFacet.OfState(state, Codecs)],
+            [var state, var @event] =>
+            [
+                GrainFacet.OfState(state, Codecs),
+                GrainFacet.OfJournal(state, @event, Upcasters, Codecs),
+            ],
+            _ => [],
+        };
 }

@@ -13,7 +13,7 @@ internal static class GrainClassCheck
     public static bool IsGrain(Type type) =>
         type is { IsClass: true, IsAbstract: false }
         && !type.IsAssignableTo(typeof(GrainReference))
-        && (type.IsAssignableTo(typeof(ReplicatedGrain)) || type.IsAssignableTo(typeof(IReplicatedGrain)));
+        && (type.IsAssignableTo(typeof(IGrainInstance)) || type.IsAssignableTo(typeof(IReplicatedGrain)));
 
     /// <summary>Checks the classes of an assembly. The weaver calls this by reflection.</summary>
     public static IReadOnlyList<(Type Type, string Problem)> FindProblems(Assembly assembly) =>
@@ -54,7 +54,7 @@ internal static class GrainClassCheck
     /// </summary>
     public static IEnumerable<string> FindBasicProblems(Type type)
     {
-        if (!type.IsAssignableTo(typeof(ReplicatedGrain)))
+        if (!type.IsAssignableTo(typeof(IGrainInstance)))
             yield return $"{type.Name} implements an {nameof(IReplicatedGrain)}, but would run on one silo alone. Derive it from ReplicatedGrain or ReplicatedGrain<TState>.";
         if (type.ContainsGenericParameters)
             yield return $"{TypeNames.Describe(type)} is generic, which a replicated grain cannot be. Make it abstract, and derive a class for each type argument.";
@@ -106,7 +106,7 @@ internal static class GrainClassCheck
             methods.Any(static method =>
                 method.Name == nameof(IGrainBase.OnActivateAsync)
                 && method.GetBaseDefinition() == method
-                && method.DeclaringType != typeof(ReplicatedGrain)
+                && !TypeNames.IsOurs(method.DeclaringType!)
             )
         )
             yield return $"{type.Name}.OnActivateAsync would never be called. Declare it as: public override Task OnActivateAsync(CancellationToken cancellationToken).";

@@ -1,8 +1,6 @@
 using System.Collections.Frozen;
 using System.Text;
 using Microsoft.Extensions.DependencyInjection;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -22,7 +20,6 @@ internal sealed class GrainClasses
         if (problems.Count > 0)
             throw new NotSupportedException(string.Join('\n', problems.Select(static found => found.Problem)));
         _all = [.. classes.OrderBy(static grain => grain.Name, StringComparer.Ordinal)];
-        Indexes = new(_all.SelectMany(static grain => grain.Indexes));
         Services = services;
         Fed = [.. _all.Where(static grain => grain.IsFed).Select(static grain => grain.Name)];
         Contracts = Array.ConvertAll(_all, static grain => grain.Contract);
@@ -40,8 +37,6 @@ internal sealed class GrainClasses
     public IServiceProvider Services { get; }
 
     public GrainContract[] Contracts { get; }
-
-    public IndexCatalog Indexes { get; }
 
     /// <summary>Sums the costs of the calls of these classes, at all replicas in the silo.</summary>
     public MethodProfiler Profiler { get; init; } = new(TimeProvider.System);

@@ -2,29 +2,36 @@ using System.Reflection;
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Transactions.Abstractions;
-using OrleansPbft.Client;
 
 namespace OrleansPbft.ReplicatedGrains;
+
+internal enum FacetKind
+{
+    PersistentState,
+    TransactionalState,
+    List,
+    Queue,
+    Set,
+    Dictionary,
+    Journal,
+}
 
 /// <summary>
 /// Describes one persistent state or durable collection of a grain class. Each is a member of the
 /// <see cref="GrainRecord"/>.
 /// </summary>
 /// <param name="Codec">The codec of the state, or of one entry of the collection.</param>
-/// <param name="Create">Creates the object that a grain uses for one call.</param>
-internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation, GrainFacet, IGrainStorage> Create)
+/// <param name="Arguments">The type arguments of the object that a grain uses.</param>
+internal sealed record GrainFacet(string Name, Codec Codec, FacetKind Kind, Type[] Arguments)
 {
     /// <summary>The name of the state of a <see cref="ReplicatedGrain{TState}"/>, as in Orleans.</summary>
     public const string DefaultState = "state";
-
-    /// <summary>The name of the events of a <see cref="ReplicatedJournaledGrain{TState, TEvent}"/>.</summary>
-    public const string Journal = "$events";
 
     /// <summary>
     /// True for a durable collection. The grain's record then holds only a <see cref="CollectionHeader"/>, and the
     /// entries are stored separately.
     /// </summary>
-    public bool IsCollection { get; private init; }
+    public bool IsCollection => Kind is not (FacetKind.PersistentState or FacetKind.TransactionalState);
 
     /// <summary>The name of this state or collection in the grain's stored record.</summary>
     public string Member => field ??= IsCollection ? CollectionHeader.MemberOf(Name) : Name;
@@ -39,7 +46,7 @@ internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation
     public KeyLayout? Keys { get; private init; }
 
     /// <summary>True for a queue, the only collection whose first index need not be 0.</summary>
-    public bool IsQueue { get; private init; }
+    public bool IsQueue => Kind == FacetKind.Queue;
 
     /// <summary>The constructor's parameter that injects it; null if a base class of this library has it.</summary>
     public ParameterInfo? Parameter { get; private init; }
@@ -54,15 +61,15 @@ internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation
     public CollectionContract Contract =>
         new(
             Name,
-            IsDictionary: Parameter?.ParameterType.GetGenericTypeDefinition() == typeof(IReplicatedDictionary<,>),
+            IsDictionary: Kind == FacetKind.Dictionary,
             Array.ConvertAll(Keys?.Parts ?? [], static part => new PartContract(
                 part.Name,
                 TypeNames.Describe(part.Codec.Type)
             ))
         );
 
-    public static GrainFacet OfState(string name, Type state, Codecs codecs) =>
-        new(name, codecs.Of(state), CreatorOf(typeof(PersistentState<>), state));
+    public static GrainFacet OfState(Type state, Codecs codecs) =>
+        new(DefaultState, codecs.Of(state), FacetKind.PersistentState, [state]);
 
     /// <summary>
     /// Describes the event journal of a journaled grain. If the event type is <see cref="object"/>, the allowed events
@@ -75,9 +82,8 @@ internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation
             @event == typeof(object)
                 ? new ObjectCodec<object>(codecs, [.. applied, .. upcasters.EventTypes])
                 : codecs.Of(@event);
-        return new(Journal, codec, CreatorOf(typeof(EventJournal<>), @event))
+        return new(GrainRecord.Journal, codec, FacetKind.Journal, [@event])
         {
-            IsCollection = true,
             Problem =
                 @event == typeof(object) && applied is []
                     ? $"has no known type, because {state.Name} has no Apply method. Give the events a base class, and name it as the second type argument of ReplicatedJournaledGrain."
@@ -98,28 +104,21 @@ internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation
             ?? parameter.GetCustomAttribute<TransactionalStateAttribute>()?.StateName
             ?? parameter.GetCustomAttribute<FromKeyedServicesAttribute>()?.Key as string;
         if (kind == typeof(IPersistentState<>))
-            return Describe(typeof(PersistentState<>), arguments[0], "PersistentState");
+            return Describe(FacetKind.PersistentState, arguments[0], "PersistentState");
         if (kind == typeof(ITransactionalState<>))
-            return Describe(typeof(TransactionalState<>), arguments[0], "TransactionalState");
+            return Describe(FacetKind.TransactionalState, arguments[0], "TransactionalState");
         if (kind == typeof(IReplicatedList<>))
-            return Collection(typeof(DurableList<>), arguments[0]);
+            return Collection(FacetKind.List, arguments[0]);
         if (kind == typeof(IReplicatedQueue<>))
-            return Collection(typeof(DurableQueue<>), arguments[0]) with { IsQueue = true };
+            return Collection(FacetKind.Queue, arguments[0]);
         if (kind == typeof(IReplicatedSet<>))
-            return Keyed(Collection(typeof(DurableSet<>), arguments[0]), static element => element);
+            return Keyed(Collection(FacetKind.Set, arguments[0]), static element => element);
         if (kind != typeof(IReplicatedDictionary<,>))
             return null;
         var entry = typeof(KeyValuePair<,>).MakeGenericType(arguments);
-        return Keyed(
-            Collection(typeof(DurableDictionary<,>), entry),
-            entry.GetProperty(nameof(KeyValuePair<,>.Key))!.GetValue
-        );
+        return Keyed(Collection(FacetKind.Dictionary, entry), entry.GetProperty(nameof(KeyValuePair<,>.Key))!.GetValue);
 
-        GrainFacet Collection(Type storage, Type value) =>
-            Describe(storage, value, "FromKeyedServices") with
-            {
-                IsCollection = true,
-            };
+        GrainFacet Collection(FacetKind storage, Type value) => Describe(storage, value, "FromKeyedServices");
 
         GrainFacet Keyed(GrainFacet collection, Func<object, object?> keyOf) =>
             collection with
@@ -134,8 +133,8 @@ internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation
                     ),
             };
 
-        GrainFacet Describe(Type storage, Type value, string attribute) =>
-            new(declared ?? parameter.Name!, codecs.Of(value), CreatorOf(storage, arguments))
+        GrainFacet Describe(FacetKind storage, Type value, string attribute) =>
+            new(declared ?? parameter.Name!, codecs.Of(value), storage, arguments)
             {
                 Parameter = parameter,
                 Problem =
@@ -154,10 +153,6 @@ internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation
             ? RuntimeHelpers.GetUninitializedObject(codec.Type)
         : null;
 
-    /// <summary>Gets the value of a state that a grain has never written: the default that it has stored, or a new one.</summary>
-    public object? ReadDefault(GrainActivation grain) =>
-        grain.Record.FindState(Name) is { } stored ? grain.ReadState(Name, Codec, stored) : CreateDefault(Codec);
-
     /// <summary>Finds the encoded keys of a range of this collection.</summary>
     /// <exception cref="OperationRejectedException">The range does not fit the keys.</exception>
     public KeyBounds Resolve(RangeQuery range, ValueReader reader)
@@ -169,11 +164,5 @@ internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation
             : throw new OperationRejectedException(
                 $"The collection '{Name}' has no keys. Read all of it, from either end."
             );
-    }
-
-    private static Func<GrainActivation, GrainFacet, IGrainStorage> CreatorOf(Type storage, params Type[] arguments)
-    {
-        var constructor = ConstructorInvoker.Create(storage.MakeGenericType(arguments).GetConstructors()[0]);
-        return (activation, facet) => (IGrainStorage)constructor.Invoke(activation, facet);
     }
 }

@@ -28,7 +28,7 @@ internal sealed class GrainMigration
     /// <summary>Lists the migrations of a class and its base classes, sorted by number.</summary>
     public static GrainMigration[] AllOf(GrainClass grain) =>
         [
-            .. from ancestor in GrainClass.AncestorsOf(grain.Type)
+            .. from ancestor in TypeNames.AncestorsOf(grain.Type)
             from method in ancestor.GetMethods(TypeMember.Own | BindingFlags.Static)
             let attribute = method.GetCustomAttribute<MigrationAttribute>()
             where attribute is not null
@@ -62,7 +62,7 @@ internal sealed class GrainMigration
     /// <returns>The arguments, and where the page after them begins; null if there is none.</returns>
     /// <exception cref="OperationRejectedException">A stored value does not fit its parameter.</exception>
     public (object?[] Arguments, MigrationCursor? Next) ReadArguments(
-        GrainTransaction transaction,
+        MigrationSource source,
         GrainPath path,
         GrainRecord record,
         MigrationCursor? page,
@@ -86,14 +86,14 @@ internal sealed class GrainMigration
                     );
                 var size = _attribute.PageSize > 0 ? _attribute.PageSize : DefaultPageSize;
                 (stored, next) = (page ?? new(parameter.Source)).ReadEntries(
-                    transaction.State,
+                    source.State,
                     header.PrefixIn(path, parameter.Source),
                     size
                 );
             }
             else
             {
-                stored = parameter.FindStored(transaction, record);
+                stored = parameter.FindStored(source, record);
                 if (index == 0 && stored is { } whole && (_attribute.PageSize > 0 || page is not null))
                     (stored, next) = (page ?? new(parameter.Source)).ReadElements(
                         whole,
@@ -101,7 +101,7 @@ internal sealed class GrainMigration
                     );
             }
 
-            arguments[index] = parameter.Read(transaction, stored, $"The argument {parameter.Name} of the {this}");
+            arguments[index] = parameter.Read(source, stored, $"The argument {parameter.Name} of the {this}");
         }
 
         return (arguments, next);
@@ -109,12 +109,12 @@ internal sealed class GrainMigration
 
     /// <summary>Reads the arguments for all pages that a grain has left.</summary>
     /// <inheritdoc cref="ReadArguments" path="/exception"/>
-    public void CheckArguments(GrainTransaction transaction, GrainPath path, GrainRecord record)
+    public void CheckArguments(MigrationSource source, GrainPath path, GrainRecord record)
     {
         var page = _grain.FindMigration(record) == this ? record.Page : null;
         do
         {
-            page = ReadArguments(transaction, path, record, page, cutsFields: false).Next;
+            page = ReadArguments(source, path, record, page, cutsFields: false).Next;
         } while (page is not null);
     }
 

@@ -15,10 +15,10 @@ internal sealed class KnownTypes(GrainClass grain)
 
     /// <summary>Loads a referenced assembly only when a search gets that far.</summary>
     private IEnumerable<Assembly> Assemblies =>
-        GrainClass
+        TypeNames
             .AncestorsOf(grain.Type)
             .Select(static ancestor => ancestor.Assembly)
-            .Where(static assembly => !TypeNames.IsOfPlatform(assembly) && assembly != typeof(ReplicatedGrain).Assembly)
+            .Where(static assembly => !TypeNames.IsOfPlatform(assembly) && assembly != typeof(KnownTypes).Assembly)
             .SelectMany(static assembly => LoadReferences(assembly).Prepend(assembly))
             .Distinct();
 
@@ -37,7 +37,7 @@ internal sealed class KnownTypes(GrainClass grain)
     /// <summary>Finds the class of an event by the names that its subscribers see; null if there is none.</summary>
     public Type? Find(string name, string? @namespace) =>
         _events.GetOrAdd((name, @namespace), _ =>
-            OfApplication.FirstOrDefault(type => GrainEvent.IsOf(type, name, @namespace))
+            OfApplication.FirstOrDefault(type => TypeNames.IsNamed(type, name, @namespace))
         );
 
     /// <summary>Finds a class by its <see cref="NameOf"/>; null if there is none, or if it is anonymous.</summary>

@@ -2,8 +2,6 @@ using System.Collections;
 using System.Reflection;
 using System.Text;
 using MessagePack;
-using OrleansPbft.Client;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -32,9 +30,9 @@ internal sealed class MigrationParameter
             ? grain.Fields
             : Array.Find(grain.Facets, facet => !facet.IsCollection && facet.Name == _state)?.Codec;
         // Each class of a hierarchy has its own ids, so the class nearest to the migration counts.
-        var levels = GrainClass
+        var levels = TypeNames
             .AncestorsOf(_state is null ? parameter.Member.DeclaringType : _owner?.Type)
-            .Count(static ancestor => !GrainClass.IsOurs(ancestor));
+            .Count(static ancestor => !TypeNames.IsOurs(ancestor));
         _key = Enumerable
             .Range(0, levels)
             .Reverse()
@@ -80,7 +78,7 @@ internal sealed class MigrationParameter
             : null;
 
     /// <summary>Finds the retired state or member as it is stored, or the default that the schema has for it; null for neither.</summary>
-    public ReadOnlyMemory<byte>? FindStored(GrainTransaction transaction, GrainRecord record)
+    public ReadOnlyMemory<byte>? FindStored(MigrationSource source, GrainRecord record)
     {
         var stored = _state is null ? record.Find(GrainRecord.Fields) : record.FindState(_state);
         if (_field is null)
@@ -93,7 +91,7 @@ internal sealed class MigrationParameter
             return value;
 
         // The grain was last written before the member existed, or while it had another key.
-        var retired = new SchemaStore(transaction.State, transaction.Classes).FindRetired(_grain, _owner!.Type, _key!);
+        var retired = source.FindRetired(_grain, _owner!.Type, _key!);
         foreach (var former in retired?.All(SchemaKind.Was).Prepend(retired) ?? [])
         {
             if (members.Find(former.Key) is { } older)
@@ -106,12 +104,12 @@ internal sealed class MigrationParameter
     }
 
     /// <exception cref="OperationRejectedException">The value does not fit the parameter, or there is none.</exception>
-    public object? Read(GrainTransaction transaction, ReadOnlyMemory<byte>? stored, string what)
+    public object? Read(MigrationSource source, ReadOnlyMemory<byte>? stored, string what)
     {
         if (stored is { } bytes)
         {
             GrainMeter.ChargeEncoded(bytes.Length);
-            return new ValueReader(transaction, IsExact: true).ReadStored(_codec, bytes, ValueUse.State, what);
+            return new ValueReader(source.References, IsExact: true).ReadStored(_codec, bytes, ValueUse.State, what);
         }
 
         if (_parameter.HasDefaultValue)
@@ -122,7 +120,7 @@ internal sealed class MigrationParameter
             );
         // Neither an empty collection nor a state that an upgrade has added is stored.
         return CanBePaged && _codec.Type.GetConstructor([]) is null
-            ? Read(transaction, new byte[] { MessagePackCode.MinFixArray }, what)
+            ? Read(source, new byte[] { MessagePackCode.MinFixArray }, what)
             : GrainFacet.CreateDefault(_codec);
     }
 }

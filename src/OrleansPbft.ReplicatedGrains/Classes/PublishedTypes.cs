@@ -10,13 +10,11 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </remarks>
 internal static class PublishedTypes
 {
-    private static readonly MethodInfo Publish = typeof(ReplicatedGrain).GetMethod(nameof(Publish), TypeMember.Own)!;
-
     /// <summary>Lists the declared classes and those derived from them, sorted by name.</summary>
     public static IEnumerable<Type> Of(GrainClass grain) =>
-        GrainClass
+        TypeNames
             .AncestorsOf(grain.Type)
-            .TakeWhile(static ancestor => !GrainClass.IsOurs(ancestor))
+            .TakeWhile(static ancestor => !TypeNames.IsOurs(ancestor))
             .SelectMany(static ancestor => DeclaredIn(ancestor, ancestor.GenericTypeArguments))
             .Where(static declared => !declared.ContainsGenericParameters)
             .Distinct()
@@ -38,7 +36,10 @@ internal static class PublishedTypes
             from instruction in ILInstruction.Decode(method.GetMethodBody()?.GetILAsByteArray() ?? [])
             where instruction.Code.OperandType == OperandType.InlineMethod
             let called = type.Module.ResolveMethod(instruction.Operand, arguments, method.GetGenericArguments())!
-            where called.HasSameMetadataDefinitionAs(Publish)
+            where
+                called is { Name: "Publish", DeclaringType: { } owner }
+                && TypeNames.IsOurs(owner)
+                && owner.IsAssignableTo(typeof(IGrainInstance))
             select called.GetGenericArguments()[0];
         return own.Concat(type.GetNestedTypes(TypeMember.Own).SelectMany(nested => DeclaredIn(nested, outerArguments)));
     }

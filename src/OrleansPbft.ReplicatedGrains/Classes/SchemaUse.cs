@@ -1,5 +1,3 @@
-using OrleansPbft.Client;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Records that a call has loaded data of a grain class, or has stored a message for it.</summary>
@@ -29,7 +27,7 @@ internal readonly record struct MessageSlot(SchemaKind Kind, string Key)
                 method.Name
             ))
             .Concat(
-                GrainClass
+                TypeNames
                     .AncestorsOf(grain.Type)
                     .SelectMany(static ancestor => ancestor.GetMethods(TypeMember.Own))
                     .Where(method => grain.Callbacks.FindInput(method.Name) is not null)

@@ -11,14 +11,12 @@ internal sealed class Upcasters
 
     public Upcasters(Type grain)
     {
-        var ancestors = GrainClass.AncestorsOf(grain).ToArray();
+        var ancestors = TypeNames.AncestorsOf(grain).ToArray();
         var root = Array
-            .Find(ancestors, static type =>
-                type.IsGenericType && type.GetGenericTypeDefinition() == typeof(ReplicatedJournaledGrain<,>)
-            )
+            .Find(ancestors, static type => TypeNames.IsOurs(type) && type.GenericTypeArguments is [_, _])
             ?.GenericTypeArguments[1];
         var methods = ancestors
-            .Where(static type => !GrainClass.IsOurs(type))
+            .Where(static type => !TypeNames.IsOurs(type))
             .SelectMany(static type =>
                 type.GetMethods(TypeMember.Own | BindingFlags.Static).OrderBy(static method => method.MetadataToken)
             )

@@ -22,7 +22,7 @@ public static class Allocations
     public static void NewObject<T>()
         where T : allows ref struct
     {
-        if (GrainMeter.Current is not null)
+        if (CallBudget.Current is not null)
             GrainMeter.Allocate(SizeOf<T>.Object);
     }
 
@@ -44,7 +44,7 @@ public static class Allocations
     /// <summary>Charges for a new array with this many elements in all dimensions.</summary>
     public static void NewElements<T>(double count)
     {
-        if (GrainMeter.Current is not null)
+        if (CallBudget.Current is not null)
             GrainMeter.Allocate(SizeOf<T[]>.Object + (Math.Max(count, 0) * SizeOf<T>.Value));
     }
 
@@ -57,7 +57,7 @@ public static class Allocations
     /// <summary>Charges for cloning an array or another object.</summary>
     public static void Clone(object? original)
     {
-        if (original is null || GrainMeter.Current is null)
+        if (original is null || CallBudget.Current is null)
             return;
         GrainMeter.Allocate(
             original is Array array

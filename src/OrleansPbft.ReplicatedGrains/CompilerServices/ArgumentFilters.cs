@@ -139,7 +139,7 @@ public static class ArgumentFilters
 
     /// <summary>Ends the call before <see cref="System.Diagnostics.Debug.Fail(string)"/> can end the process.</summary>
     public static void Fails(string? message) =>
-        GrainMeter.Refuse(GrainFailure.Shorten($"An assertion has failed. {message}".TrimEnd()));
+        GrainMeter.Refuse(FailureText.Shorten($"An assertion has failed. {message}".TrimEnd()));
 
     /// <summary>Refuses a date format without a year.</summary>
     public static void RequireYear(string? format)

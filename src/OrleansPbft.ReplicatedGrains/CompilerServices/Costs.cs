@@ -86,7 +86,7 @@ public static class Costs
 
     /// <summary>Wraps the key selector of a LINQ operator that buffers keys, so that each key is charged.</summary>
     public static Func<TSource, TKey>? BufferKeys<TSource, TKey>(Func<TSource, TKey>? selector) =>
-        selector is null || GrainMeter.Current is null
+        selector is null || CallBudget.Current is null
             ? selector
             : element =>
             {
@@ -126,7 +126,7 @@ public static class Costs
     /// </summary>
     public static void Search(object? collection)
     {
-        if (GrainMeter.Current is null || collection is null or IDictionary)
+        if (CallBudget.Current is null || collection is null or IDictionary)
             return;
         if (collection.GetType().Name is not ("HashSet`1" or "SortedSet`1" or "KeyCollection"))
             Scan(Sizes.Of(collection));
@@ -149,7 +149,7 @@ public static class Costs
     /// <summary>Charges for raising a big integer to a power.</summary>
     public static void Power(BigInteger value, long exponent)
     {
-        if (GrainMeter.Current is null || BigInteger.Abs(value) <= 1)
+        if (CallBudget.Current is null || BigInteger.Abs(value) <= 1)
             return;
         var size = Math.Clamp(BigInteger.Abs(value).GetBitLength() * exponent / 8, 0, int.MaxValue);
         Text(size);

@@ -49,5 +49,5 @@ public static class RegularExpressions
 
     /// <summary>Charges for the text that replaces each match.</summary>
     public static MatchEvaluator? Evaluate(MatchEvaluator? evaluator) =>
-        evaluator is null || GrainMeter.Current is null ? evaluator : match => TextCosts.PrintResult(evaluator(match))!;
+        evaluator is null || CallBudget.Current is null ? evaluator : match => TextCosts.PrintResult(evaluator(match))!;
 }

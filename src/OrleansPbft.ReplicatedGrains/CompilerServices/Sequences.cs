@@ -21,7 +21,7 @@ public static class Sequences
 
     /// <summary>Wraps an untyped sequence so that each element costs one step, plus the memory for boxing.</summary>
     public static IEnumerable? Walk(IEnumerable? source) =>
-        source is null || GrainMeter.Current is null ? source : Count(source.Cast<object?>().Select(ChargeBox), 0);
+        source is null || CallBudget.Current is null ? source : Count(source.Cast<object?>().Select(ChargeBox), 0);
 
     /// <summary>Meters a sequence unless it is a list, which .NET indexes without enumerating.</summary>
     public static IEnumerable<T>? WalkUnlessList<T>(IEnumerable<T>? source) =>
@@ -35,7 +35,7 @@ public static class Sequences
 
     /// <summary>Wraps a sequence so that each element costs one step and <paramref name="bytes"/> of memory.</summary>
     internal static IEnumerable<T>? Count<T>(IEnumerable<T>? source, long bytes) =>
-        source is null || GrainMeter.Current is null ? source : new CountedSequence<T>(source, bytes);
+        source is null || CallBudget.Current is null ? source : new CountedSequence<T>(source, bytes);
 
     private static object? ChargeBox(object? element)
     {
@@ -61,7 +61,7 @@ public static class Sequences
 
         public bool MoveNext()
         {
-            if (GrainMeter.Current is not { } budget)
+            if (CallBudget.Current is not { } budget)
                 return Advance();
             budget.Charge(1);
             budget.RequireStack();

@@ -39,7 +39,7 @@ public static class Sizes
         value switch
         {
             string text => text.Length,
-            _ when value is null || GrainMeter.Current is null => 0,
+            _ when value is null || CallBudget.Current is null => 0,
             StringBuilder text => text.Length,
             ICollection collection => collection.Count,
             _ => CountProperties.GetOrAdd(value.GetType(), FindCount)?.GetValue(value) as int? ?? 0,

@@ -18,7 +18,7 @@ public static class StaticInitializer
     /// <returns>What <see cref="End"/> restores.</returns>
     public static object Begin()
     {
-        var outer = new Ambient(GrainMeter.Current, CultureInfo.CurrentCulture, CultureInfo.CurrentUICulture);
+        var outer = new Ambient(CallBudget.Current, CultureInfo.CurrentCulture, CultureInfo.CurrentUICulture);
         Apply(
             new(
                 new() { MaxDepth = GrainPrices.MaxDepthWhilePaused },

@@ -31,7 +31,7 @@ public static class TextCosts
     /// </summary>
     public static void Print<T>(T value)
     {
-        if (GrainMeter.Current is null)
+        if (CallBudget.Current is null)
             return;
         switch (value)
         {
@@ -105,14 +105,14 @@ public static class TextCosts
     /// </summary>
     public static void Format<T>(string? format, T value)
     {
-        if (GrainMeter.Current is not null)
+        if (CallBudget.Current is not null)
             ChargeFormat(format, value);
     }
 
     /// <summary>Charges for a composite format such as "{0,8:N2}".</summary>
     public static void Composite(string? format, ReadOnlySpan<object?> values)
     {
-        if (format is null || GrainMeter.Current is null)
+        if (format is null || CallBudget.Current is null)
             return;
         Costs.Text(format.Length);
         foreach (var range in format.AsSpan().Split('{'))
@@ -137,12 +137,12 @@ public static class TextCosts
 
     /// <summary>Wraps a sequence that is to be joined, so that each value is charged as it is enumerated.</summary>
     public static IEnumerable<T>? Join<T>(IEnumerable<T>? values, long separatorSize) =>
-        values is null || GrainMeter.Current is null ? values : ChargeEach(Sequences.Walk(values)!, separatorSize);
+        values is null || CallBudget.Current is null ? values : ChargeEach(Sequences.Walk(values)!, separatorSize);
 
     /// <summary>Charges for joining values.</summary>
     public static void Join<T>(ReadOnlySpan<T> values, long separatorSize)
     {
-        if (GrainMeter.Current is null)
+        if (CallBudget.Current is null)
             return;
         Costs.Repeat(separatorSize + 1, values.Length);
         foreach (var value in values)
@@ -159,7 +159,7 @@ public static class TextCosts
     /// </summary>
     public static void Replace(object? text, string? oldValue, long newSize)
     {
-        if (text is null || string.IsNullOrEmpty(oldValue) || GrainMeter.Current is null)
+        if (text is null || string.IsNullOrEmpty(oldValue) || CallBudget.Current is null)
             return;
         Costs.Text(Sizes.Of(text));
         Costs.Pairs(Sizes.Of(text), oldValue.Length);

@@ -1,6 +1,4 @@
 using System.Text.Json;
-using OrleansPbft.Client;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -12,8 +10,6 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </param>
 internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
 {
-    private readonly RoleCalls _roles = new(transaction);
-
     public GrainTransaction Transaction => transaction;
 
     public string Name => call.Call;
@@ -30,49 +26,12 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
     /// <exception cref="OperationRejectedException">There is no such call, or its arguments are wrong.</exception>
     /// <exception cref="UnauthorizedAccessException">The caller is not allowed to make this call.</exception>
     public byte[] Run() =>
-        call.Call switch
-        {
-            nameof(GrainCall.ListKeys) => Write(
-                GrainRecord.ListKeys(
-                    transaction.State,
-                    RequireReadable(GrainData.Keys),
-                    Argument<string?>(1),
-                    Argument<int>(2)
-                )
-            ),
-            nameof(GrainCall.Exists) => Write(
-                transaction.State.Contains($"{RequireReadable(GrainData.Keys, hasKey: true).Name}/{Path.Key}")
-            ),
-            nameof(GrainCall.GetState) => new StateQuery(this).Get(),
-            nameof(GrainCall.ReadState) => Write(new StateQuery(this).GetPart(Argument<int>(2), Argument<string?>(3))),
-            nameof(GrainCall.ListStates) => ListStates(),
-            nameof(GrainCall.ReadEntries) => Write(ReadEntries()),
-            nameof(GrainCall.ReadHistory) when Required<string>(0) == RoleCalls.HistorySubject => HistoryJson.Encode(
-                _roles.ReadHistory(Required<string>(1), Required<HistoryQuery>(2))
-            ),
-            nameof(GrainCall.WhoAmI) => Write(transaction.CallerInfo),
-            nameof(GrainCall.CheckSigner) => Write(_roles.CheckSigner(Required<string>(0))),
-            nameof(GrainCall.ListClients) => Write(_roles.List(Required<string>(0))),
-            nameof(GrainCall.SetRoles) when MayWrite => Write(
-                _roles.SetRoles(
-                    Required<string>(0),
-                    Required<string>(1),
-                    Required<string[]>(2),
-                    isRelayed: IsSet(3),
-                    movesUser: IsSet(4)
-                )
-            ),
-            nameof(GrainCall.AllowUsers) when MayWrite => Write(
-                _roles.AllowUsers(Required<string>(0), Argument<UserGrant?>(1))
-            ),
-            nameof(GrainCall.RemoveRoles) when MayWrite => Write(_roles.RemoveRoles(Required<string>(0))),
-            _ => transaction
-                .Features.Select(feature => feature.TryAnswer(this))
-                .FirstOrDefault(static result => result is not null)
-                ?? throw new OperationRejectedException(
-                    MayWrite ? "The call names no grain." : $"{call.Call} is not read-only."
-                ),
-        };
+        transaction
+            .Features.Select(feature => feature.TryAnswer(this))
+            .FirstOrDefault(static result => result is not null)
+        ?? throw new OperationRejectedException(
+            MayWrite ? "The call names no grain." : $"{call.Call} is not read-only."
+        );
 
     public T? Argument<T>(int index)
     {
@@ -115,23 +74,5 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
     {
         transaction.Owners.RequireComputed(grain, data, transaction.CallerInfo, key);
         return new(grain.DescribeRefusal(data, key, transaction.DescribeReader(transaction.Caller!.Value)));
-    }
-
-    private static byte[] Write<T>(T value) => ServiceJson.Encode(value);
-
-    private EntryPageDocument ReadEntries()
-    {
-        var grain = RequireReadable(GrainData.State, hasKey: true);
-        var query = Required<EntryQuery>(2);
-        if (query.Collection == GrainFacet.Journal) // it tells more than the current state does
-            RequireReadable(GrainData.Events, hasKey: true);
-        return new CollectionReader(transaction, grain, Path, query).Read();
-    }
-
-    private byte[] ListStates()
-    {
-        var (prefix, states) = ($"{RequireReadable(GrainData.Keys).Name}/", new StateQuery(this, isOfCopy: IsSet(3)));
-        var keys = KeyPages.List(transaction.State, prefix, Argument<string?>(1), Argument<int>(2), states.TryAdd);
-        return states.Complete(keys.Next, unindexed: 0);
     }
 }

@@ -1,6 +1,3 @@
-using OrleansPbft.Core;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
@@ -10,16 +7,13 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <remarks>An instance serves one snapshot, import or check, so its fields may cache what it has read.</remarks>
 internal abstract class CallFeature
 {
-    /// <summary>The kinds of rows that the feature owns.</summary>
-    public virtual RowKind[] Rows => [];
-
-    /// <summary>Creates the part of the feature that runs after ordering; null if it has none.</summary>
-    public virtual BatchFeature? ForBatches(BatchContext context) => null;
-
     /// <summary>True if <see cref="Reconcile"/> has work that must not wait for a call. It writes and caches nothing.</summary>
-    /// <param name="format">The cluster's <see cref="ProtocolOptions.FormatVersion"/>.</param>
-    public virtual bool IsOutdated(ServiceState state, GrainClasses classes, RemovalConsent removals, int format) =>
-        false;
+    public virtual bool IsOutdated(
+        ServiceState state,
+        GrainClasses classes,
+        RemovalConsent removals,
+        GrainFormat format
+    ) => false;
 
     /// <summary>Fits the feature's rows to the classes, before the first ordered calls of a version. No grain runs.</summary>
     /// <remarks>
@@ -72,22 +66,6 @@ internal abstract class CallFeature
     /// <summary>Predicts the rows for calls of some grains. It runs on any thread, and has no state.</summary>
     public virtual IEnumerable<PredictedRow> Predict(RowPredictor rows, GrainClass grain, GrainPath[] paths) => [];
 
-    /// <summary>Begins the check of new classes, before any stored value is read.</summary>
-    /// <remarks>A schema's conflict explains failures to read values, so it must be found first.</remarks>
-    public virtual void BeginCheck(StoredStateCheck check) { }
-
-    /// <summary>Reports the feature's data that new classes could not read, after the grains' records were checked.</summary>
-    public virtual void FindLosses(StoredStateCheck check) { }
-
-    /// <summary>Lists the feature's data that new classes remove on purpose, after all values were read.</summary>
-    public virtual IEnumerable<Removal> FindRemovals(StoredStateCheck check) => [];
-
-    /// <summary>Takes a row in the first pass of an import. Returns false to leave it to its <see cref="RowKind"/>.</summary>
-    public virtual bool TryImport(GrainImport import, RowKind kind, string key, ReadOnlyMemory<byte> value) => false;
-
-    /// <summary>The second pass of an import: describes what is wrong with a row of the feature; null if nothing is.</summary>
-    public virtual string? CheckImported(StoredStateCheck check, RowKind kind, string key) => null;
-
-    /// <summary>An import has checked all rows.</summary>
-    public virtual void EndChecking(GrainImport import) { }
+    /// <summary>See <see cref="MigrationSource.FindRetired"/>.</summary>
+    public virtual SchemaLine? FindRetired(RunningCall call, GrainClass grain, Type owner, string key) => null;
 }

@@ -1,7 +1,5 @@
 using System.Diagnostics;
 using System.Reflection;
-using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -85,7 +83,7 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
         {
             RollBack();
             var failure = ToDeterministic(call.ToString(), problem);
-            trace?.Error = GrainFailure.Shorten(failure.Message, GrainOperation.MaxTracedErrorChars);
+            trace?.Error = FailureText.Shorten(failure.Message, GrainOperation.MaxTracedErrorChars);
             if (operation is not null && _running.Count > 1)
                 operation.NestedFailure ??= ($"{call.Path}.{call.Name}", failure.InnerException ?? failure);
             budget.Charge(GrainPrices.StepsPerFailedCall);
@@ -183,7 +181,7 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
 
         call.Grain = grain;
         if (grain.NeedsActivation && !(call is MigrationInvocation && grain.TrySkipActivation()))
-            Await(call, ((IGrainBase)grain.Instance).OnActivateAsync(CancellationToken.None));
+            Await(call, grain.Instance.OnActivateAsync(CancellationToken.None));
         grain.Instance.OnCallEnding();
         ReadOnlyMethod = outerReadOnly;
         // What the activation got by changing another grain, such as a serial number, is like a random value: running
@@ -316,7 +314,7 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
             || Deterministic.Contains(problem)
             || !TypeNames.IsOfPlatform(problem.GetType());
         var message = isDeterministic
-            ? GrainFailure.Shorten(GrainFailure.MessageOf(problem)).ReplaceLineEndings("\n")
+            ? FailureText.Shorten(GrainFailure.MessageOf(problem)).ReplaceLineEndings("\n")
             : $"{what} failed with {problem.GetType().Name}.";
         return MarkDeterministic(GrainFailure.Copy(problem, message));
     }

@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
@@ -43,8 +41,10 @@ internal sealed class GrainActivation
             _unmigrated = Record.Copy();
         foreach (var feature in transaction.Features)
             feature.OnLoaded(this);
-        _facets = grain.Facets is [] ? [] : Array.ConvertAll(grain.Facets, facet => facet.Create(this, facet));
-        _injected = grain.Constructor.Resolve(this);
+        _facets = grain.Facets is []
+            ? []
+            : Array.ConvertAll(grain.Facets, facet => GrainDependencies.Create(this, facet));
+        _injected = GrainDependencies.Resolve(this);
         Instance = Construct();
         if (Record.Find(GrainRecord.Fields) is not { } fields)
             NeedsActivation = grain.HasActivation;
@@ -65,7 +65,7 @@ internal sealed class GrainActivation
 
     public GrainRecord Record { get; }
 
-    public ReplicatedGrain Instance { get; }
+    public IGrainInstance Instance { get; }
 
     /// <summary>The methods that have entered the grain again while its call was running, and may have changed it.</summary>
     public string[]? Reentries { get; set; }
@@ -116,7 +116,7 @@ internal sealed class GrainActivation
     /// </summary>
     public bool IsOpen => !_isClosed && Transaction.IsOpen;
 
-    public IGrainContext Context => field ??= new ReplicatedGrainContext(Transaction, Class.Interface, Path, this);
+    public IGrainContext Context => field ??= new ActivationContext(this);
 
     public ValueName StateName => new("The state", Path);
 
@@ -177,6 +177,12 @@ internal sealed class GrainActivation
             target,
             out snapshot
         );
+
+    /// <summary>Gets the value of a state that the grain has never written: the default that it has stored, or a new one.</summary>
+    public object? ReadDefault(GrainFacet state) =>
+        Record.FindState(state.Name) is { } stored
+            ? ReadState(state.Name, state.Codec, stored)
+            : GrainFacet.CreateDefault(state.Codec);
 
     /// <inheritdoc cref="DecodedStateCache.Write"/>
     public byte[] WriteState(string member, Codec codec, object? value, ObjectOwners owners) =>
@@ -256,7 +262,7 @@ internal sealed class GrainActivation
         // The message may differ between replicas, or show the state to a caller who may not read it.
         catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
         {
-            throw GrainMeter.Current?.Failure
+            throw CallBudget.Current?.Failure
                 ?? new OperationRejectedException(
                     $"The getter of {name} throws {failure.GetType().Name} for {Path}. Let it return null for a grain that has no value.",
                     failure
@@ -365,7 +371,7 @@ internal sealed class GrainActivation
         }
     }
 
-    private ReplicatedGrain Construct()
+    private IGrainInstance Construct()
     {
         _constructing = this;
         try

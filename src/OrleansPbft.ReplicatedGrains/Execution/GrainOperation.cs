@@ -1,14 +1,11 @@
 using System.Buffers.Binary;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>The context of one ordered call with its nested calls, or of one item of scheduled work.</summary>
 internal sealed class GrainOperation(OperationContext context)
 {
-    public const int MaxTracedErrorChars = 500;
+    public const int MaxTracedErrorChars = ScheduledWork.MaxErrorChars;
 
     /// <summary>Only a batch's first operations are traced, because a busy silo could keep no trace for long.</summary>
     public const int MaxTracedInBatch = 16;
@@ -39,9 +36,6 @@ internal sealed class GrainOperation(OperationContext context)
 
     /// <summary>True if the operation may enlarge a state that has reached its quota.</summary>
     public bool IsExemptFromQuota { get; set; }
-
-    /// <summary>False under FormatVersion 1, which has no rows for <see cref="FailedWork"/>, and bounds held items.</summary>
-    public bool KeepsWork => Context.FormatVersion >= 2;
 
     public Refund? Refund { get; set; }
 
@@ -91,7 +85,7 @@ internal sealed class GrainOperation(OperationContext context)
     /// <summary>Notes in the trace that the whole operation has failed, and returns the shortened reason.</summary>
     public string OnFailed(Exception failure)
     {
-        var reason = GrainFailure.Shorten(GrainClient.SplitDetails(failure.Message).Message, MaxTracedErrorChars);
+        var reason = FailureText.Shorten(GrainClient.SplitDetails(failure.Message).Message, MaxTracedErrorChars);
         if (Calls is [var first, ..])
             first.Error ??= reason;
         return reason;

@@ -1,6 +1,4 @@
 using System.Text;
-using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -28,7 +26,7 @@ internal readonly struct GrainQuota(RunningCall call)
         var erases = ServiceState.DeletedPrefixesIn(changes).Any();
         foreach (var (before, after) in changes)
         {
-            var rule = GrainFeatures.KindOf(Encoding.UTF8.GetString(after.KeySpan))?.Quota ?? InQuota.Counted;
+            var rule = GrainRows.KindOf(Encoding.UTF8.GetString(after.KeySpan))?.Quota ?? InQuota.Counted;
             erases |= rule == InQuota.Deletion;
             if (rule == InQuota.Counted && after.KeySpan is not [OrderedStore.HiddenMark, ..])
                 growth += after.Size - before.Size;

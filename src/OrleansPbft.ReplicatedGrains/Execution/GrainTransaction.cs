@@ -1,7 +1,4 @@
 using Microsoft.Extensions.DependencyInjection;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -13,14 +10,11 @@ namespace OrleansPbft.ReplicatedGrains;
 /// Everything runs on one thread, and a nested call has already ended when its proxy returns. <see cref="CallStack"/>
 /// gives each call a savepoint, so a call that throws has changed nothing.
 /// </remarks>
-internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
+internal sealed class GrainTransaction : GrainFactoryBase, IValueContext, IDisposable
 {
-    [ThreadStatic]
-    private static GrainTransaction? _current;
-
     private readonly GrainOperation? _operation;
     private readonly CallStack _calls;
-    private readonly (GrainTransaction? Transaction, CallBudget? Count, SynchronizationContext? Context) _outer;
+    private readonly (IValueContext? Transaction, CallBudget? Count, SynchronizationContext? Context) _outer;
     private readonly int _thread = Environment.CurrentManagedThreadId;
     private IServiceScope? _scope;
     private Func<ClientInfo?>? _findCaller;
@@ -35,26 +29,28 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     public GrainTransaction(
         GrainClasses classes,
         ServiceState state,
-        GrainOperation? operation,
-        ClientId? caller,
-        CallBudget? budget,
+        GrainFormat format,
+        GrainOperation? operation = null,
+        ClientId? caller = null,
+        CallBudget? budget = null,
         MemberKeys? members = null
     )
     {
         Classes = classes;
         State = state;
+        Format = format;
         _operation = operation;
         Caller = caller;
         Budget = budget ?? new();
         Members = members ?? MemberKeys.None;
         _calls = new(this, Budget, operation);
-        _outer = (_current, GrainMeter.Use(budget), SynchronizationContext.Current);
-        _current = this;
+        _outer = (IValueContext.OfThread, GrainMeter.Use(budget), SynchronizationContext.Current);
+        IValueContext.OfThread = this;
         SynchronizationContext.SetSynchronizationContext(new InlineContext(this));
     }
 
     /// <summary>The transaction whose grains this thread runs; null if it runs anything else.</summary>
-    public static GrainTransaction? Current => GrainMeter.IsReplicated ? _current : null;
+    public static GrainTransaction? Current => (GrainTransaction?)IValueContext.Current;
 
     public GrainClasses Classes { get; }
 
@@ -65,8 +61,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 
     public CallFeature[] Features => Call?.Runner.Features ?? [];
 
-    /// <summary>See <see cref="RunningCall.FormatVersion"/>. A transaction without a call has the newest.</summary>
-    public int FormatVersion => Call?.FormatVersion ?? FormatVersions.Newest;
+    public GrainFormat Format { get; }
 
     public CallBudget Budget { get; }
 
@@ -114,7 +109,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 
     public ClientDirectory Clients => field ??= new(State, RoleAuthority);
 
-    public OwnerStore Owners => new(State, Classes, FormatVersion);
+    public OwnerStore Owners => new(State, Classes, Format);
 
     public MemberKeys Members { get; }
 
@@ -263,17 +258,13 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         return invocation.Result;
     }
 
-    /// <summary>Runs scheduled work, which has no result.</summary>
-    /// <inheritdoc cref="Run(GrainCall)"/>
-    public ReadOnlyMemory<byte> Run(ScheduledWork work)
+    /// <summary>Makes this the transaction of scheduled work.</summary>
+    public void Begin(ScheduledWork work)
     {
         Invariant.Require(Caller is null, "scheduled work does not get the rights of the client that polls for it");
         Work = work;
-        work.Run(this);
-        return default;
     }
 
-    /// <inheritdoc cref="Run(ScheduledWork)"/>
     public void RunOneWay(OneWayCall call)
     {
         var (grain, path) = Classes.Resolve(call.Path);
@@ -289,7 +280,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     }
 
     /// <summary>Runs scheduled work that calls no grain interface: a reminder, a stream item or a callback.</summary>
-    public void RunCallback(GrainPath? sender, Func<ReplicatedGrain, Task> invoke)
+    public void RunCallback(GrainPath? sender, Func<GrainActivation, Task> invoke)
     {
         var (grain, path) = Classes.Resolve(Work!.Path);
         Announce(path, Work.Method);
@@ -433,7 +424,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     public void Dispose()
     {
         _isOver = true;
-        _current = _outer.Transaction;
+        IValueContext.OfThread = _outer.Transaction;
         GrainMeter.Use(_outer.Count);
         SynchronizationContext.SetSynchronizationContext(_outer.Context);
         if (_scope is not null)

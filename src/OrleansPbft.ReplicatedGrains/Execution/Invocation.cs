@@ -1,5 +1,3 @@
-using OrleansPbft.Client;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>A call of a grain's interface method or callback.</summary>
@@ -31,7 +29,7 @@ internal abstract class Invocation(GrainClass grain, GrainPath path, string name
     /// <summary>Checks the call before the grain is loaded.</summary>
     public virtual void Prepare(GrainTransaction transaction) { }
 
-    public abstract Task Invoke(ReplicatedGrain instance);
+    public abstract Task Invoke(IGrainInstance instance);
 
     /// <summary>Copies or serializes the result of the call, before the grain can modify the returned object.</summary>
     public virtual void Complete(Task done) { }
@@ -47,12 +45,12 @@ internal sealed class CallbackInvocation(
     GrainPath path,
     ScheduledWork work,
     GrainPath? sender,
-    Func<ReplicatedGrain, Task> invoke
+    Func<GrainActivation, Task> invoke
 ) : Invocation(grain, path, work is Reminder ? work.Name : work.Method, sender)
 {
     public override string MethodName => work.Method;
 
-    public override Task Invoke(ReplicatedGrain instance) => invoke(instance);
+    public override Task Invoke(IGrainInstance instance) => invoke(Grain!);
 }
 
 internal abstract class MethodInvocation(
@@ -74,7 +72,7 @@ internal abstract class MethodInvocation(
 
     public override void Prepare(GrainTransaction transaction) => transaction.Authorize(this);
 
-    public override Task Invoke(ReplicatedGrain instance) => Method.Invoke(instance, Arguments);
+    public override Task Invoke(IGrainInstance instance) => Method.Invoke(instance, Arguments);
 }
 
 /// <summary>The outermost grain call of a transaction. The arguments and the result are JSON.</summary>

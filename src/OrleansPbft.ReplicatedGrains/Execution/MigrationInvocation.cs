@@ -37,11 +37,18 @@ internal sealed class MigrationInvocation(
             cause
         );
 
-    public override Task Invoke(ReplicatedGrain instance)
+    public override Task Invoke(IGrainInstance instance)
     {
         if (migration is null)
             return Task.CompletedTask;
-        (var arguments, _nextPage) = migration.ReadArguments(Grain!.Transaction, Path, Grain.Record, Grain.Record.Page);
+        var transaction = Grain!.Transaction;
+        MigrationSource source = new(transaction.State, transaction, (grain, owner, key) =>
+            transaction
+                .Features.Select(feature => feature.FindRetired(transaction.Call!, grain, owner, key))
+                .OfType<SchemaLine>()
+                .FirstOrDefault()
+        );
+        (var arguments, _nextPage) = migration.ReadArguments(source, Path, Grain.Record, Grain.Record.Page);
         if (MustFinish && _nextPage is not null)
             throw Refuse(Path, migration);
         return migration.Method.Invoke(

@@ -1,7 +1,4 @@
 using System.Text;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -11,10 +8,8 @@ internal readonly record struct PredictedRow(string Key, Func<ReadOnlyMemory<byt
 
 /// <summary>Lists the rows for the <see cref="Prefetcher"/>: call ids, grains, and what features predict.</summary>
 /// <remarks>The storage finds a row several times faster among sorted keys than in the middle of a call.</remarks>
-internal sealed class RowPredictor(GrainClasses classes, RowCache cache)
+internal sealed class RowPredictor(GrainClasses classes, CallFeature[] features, RowCache cache)
 {
-    private readonly CallFeature[] _features = GrainFeatures.ForCalls();
-
     public GrainClasses Classes => classes;
 
     /// <inheritdoc cref="IPrefetchedService.PredictKeys"/>
@@ -55,7 +50,7 @@ internal sealed class RowPredictor(GrainClasses classes, RowCache cache)
     private IEnumerable<PredictedRow> RowsOf(GrainClass grain, GrainPath[] paths) =>
         paths
             .Select(static path => new PredictedRow(path.ToString()))
-            .Concat(_features.SelectMany(feature => feature.Predict(this, grain, paths)));
+            .Concat(features.SelectMany(feature => feature.Predict(this, grain, paths)));
 
     /// <summary>Returns the key that follows from a row, if that row is cached.</summary>
     public string? Follow(PredictedRow row)

@@ -1,32 +1,12 @@
-using OrleansPbft.Core;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.ReplicatedGrains;
-
-/// <summary>The cluster's settings that grain calls use in addition to the table of grains.</summary>
-/// <param name="Cluster">The cluster's id, in the form in which it is stored and signed.</param>
-/// <param name="RoleAuthority">The clients that may assign names and roles.</param>
-/// <param name="ListedClients">The clients that may use the cluster; null if all may.</param>
-/// <param name="MayHaveHidden">See <see cref="OrderedStore.MayHaveHidden"/>.</param>
-/// <param name="Restores">See <see cref="GrainOutcomeApplier.Restores"/>.</param>
-/// <param name="Removals">The removals that the members have approved.</param>
-internal sealed record GrainSettings(
-    string Cluster,
-    RoleAuthorityList RoleAuthority,
-    IClientList? ListedClients,
-    MemberKeys Members,
-    bool MayHaveHidden,
-    int Restores,
-    RemovalConsent Removals
-);
 
 /// <summary>One call of a <see cref="GrainRunner"/>, from its beginning to its outcome.</summary>
 /// <param name="bytes">The size of the encoded call.</param>
-internal sealed class RunningCall(GrainRunner runner, GrainOperation? ordered, ICallMonitor? monitor, int bytes)
+internal sealed class RunningCall(IRunnerContext runner, GrainOperation? ordered, ICallMonitor? monitor, int bytes)
 {
     private long _costAtStart = runner.State.Cost;
 
-    public GrainRunner Runner => runner;
+    public IRunnerContext Runner => runner;
 
     public ServiceState State => runner.State;
 
@@ -38,7 +18,8 @@ internal sealed class RunningCall(GrainRunner runner, GrainOperation? ordered, I
     public GrainOperation? Ordered { get; private set; } = ordered;
 
     /// <summary>That of the call's batch. A read that is not ordered has the cluster's.</summary>
-    public int FormatVersion => Ordered?.Context.FormatVersion ?? runner.Options.FormatVersion;
+    public GrainFormat Format { get; } =
+        ordered is null ? GrainFormat.Of(runner.Options) : GrainFormat.Of(ordered.Context);
 
     /// <summary>Is told of a transaction's outermost call before any code of the application runs.</summary>
     public ICallMonitor? Monitor => monitor;
@@ -79,6 +60,18 @@ internal sealed class RunningCall(GrainRunner runner, GrainOperation? ordered, I
         SchemaUses.Clear();
     }
 
+    /// <inheritdoc cref="InTransaction{T}"/>
+    public void InTransaction(ClientId? caller, Action<GrainTransaction> run, bool isNested = false) =>
+        InTransaction(
+            caller,
+            transaction =>
+            {
+                run(transaction);
+                return true;
+            },
+            isNested
+        );
+
     /// <summary>Runs code with the full limits of one call.</summary>
     /// <exception cref="OperationRejectedException">
     /// The transaction failed. The message ends with the serialized details of the exception.
@@ -90,7 +83,15 @@ internal sealed class RunningCall(GrainRunner runner, GrainOperation? ordered, I
         runner.SetDeleter(Ordered?.Context.Member); // what an upgrade removes outside a transaction is credited to nobody
         var budget = new CallBudget();
         using var scope = ExecutionScope.Enter();
-        using var transaction = new GrainTransaction(Classes, State, Ordered, caller, budget, runner.Settings.Members)
+        using var transaction = new GrainTransaction(
+            Classes,
+            State,
+            Format,
+            Ordered,
+            caller,
+            budget,
+            runner.Settings.Members
+        )
         {
             Call = this,
             DecodedStates = runner.DecodedStates,

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.DependencyInjection;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 

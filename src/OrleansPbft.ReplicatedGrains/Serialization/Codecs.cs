@@ -3,7 +3,6 @@ using System.Collections.Immutable;
 using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Text.Json.Serialization;
-using Orleans.Streams;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -79,17 +78,6 @@ internal sealed class Codecs
     private readonly Assembly _assembly;
 
     private Codecs(Assembly assembly) => _assembly = assembly;
-
-    /// <summary>The codecs of this library's own records.</summary>
-    public static Codecs ForRecords { get; } =
-        new(typeof(Codecs).Assembly)
-        {
-            _codecs = { [typeof(Payload)] = new PayloadCodec(), [typeof(EventPosition)] = new PositionCodec() },
-        };
-
-    /// <summary>The codecs of the records with a <see cref="StoredAsArrayAttribute"/>, and of all that they contain.</summary>
-    private static Codecs ForArrayRecords { get; } =
-        new(typeof(Codecs).Assembly) { _codecs = { [typeof(Payload)] = new PayloadCodec() } };
 
     /// <summary>Gets the codecs that also know the derived types which this assembly declares.</summary>
     public static Codecs For(Assembly assembly) => ByAssembly.GetValue(assembly, static assembly => new(assembly));
@@ -175,14 +163,11 @@ internal sealed class Codecs
             return Make(typeof(NullableCodec<>), [value], Of(value));
         if (type.IsInterface && type.IsAssignableTo(typeof(IReplicatedGrain)))
             return Make(typeof(ReferenceCodec<>), [type]);
-        if (type.IsInterface && type.IsAssignableTo(typeof(IGrainObserver)))
-            return Make(typeof(ObserverCodec<>), [type]);
         if (
-            type.IsConstructedGenericType
-            && type.GetGenericTypeDefinition() is var kind
-            && (kind == typeof(IAsyncStream<>) || kind == typeof(StreamSubscriptionHandle<>))
+            BuiltInTypesAttribute.All.Select(types => types.TryCreateCodec(type)).OfType<Codec>().SingleOrDefault() is
+            { } builtIn
         )
-            return Make(typeof(StreamCodec<,>), [type, .. type.GenericTypeArguments]);
+            return builtIn;
         if (type.IsArray && type.GetElementType() is { } element && CanBeTypeArgument(element))
             return type.IsSZArray
                 ? Make(typeof(SequenceCodec<,>), [type, element], type, this)
@@ -198,8 +183,6 @@ internal sealed class Codecs
             );
         }
 
-        if (this == ForArrayRecords || type.IsDefined(typeof(StoredAsArrayAttribute)))
-            return Make(typeof(ArrayRecordCodec<>), [type], ForArrayRecords);
         return FindRemedy(type) is { } remedy
             ? Unsupported(type, remedy)
             : Make(typeof(ObjectCodec<>), [type], this, null);
@@ -209,7 +192,7 @@ internal sealed class Codecs
     private static string? FindSubstitute(Type type) =>
         type.Name.Split('`')[0] switch
         {
-            "ObserverManager" => nameof(ReplicatedObserverManager<>),
+            "ObserverManager" => "ReplicatedObserverManager",
             "FrozenSet" or "IImmutableSet" => nameof(ImmutableHashSet),
             "FrozenDictionary" or "IImmutableDictionary" => nameof(ImmutableDictionary),
             "IImmutableList" or "IImmutableQueue" or "ImmutableQueue" => nameof(ImmutableList),

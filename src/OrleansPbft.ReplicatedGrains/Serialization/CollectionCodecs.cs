@@ -6,7 +6,6 @@ using System.Runtime.InteropServices;
 using System.Text.Json;
 using MessagePack;
 using OrleansPbft.ReplicatedGrains.CompilerServices;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -57,7 +56,7 @@ internal abstract class CollectionCodec<TCollection, TKey>(Type created) : Codec
     /// collisions cost time but no steps. The order in which entries are written does not depend on hash codes.
     /// </summary>
     protected static IEqualityComparer<TKey>? Equality =>
-        GrainTransaction.Current is null && !ValueReader.IsReadingFeed ? null : CollisionResistant;
+        IValueContext.Current is null && !ValueReader.IsReadingFeed ? null : CollisionResistant;
 
     /// <summary>
     /// True if a collection enumerates in the order of hash codes, which differs between processes. Its elements are
@@ -150,7 +149,7 @@ internal abstract class CollectionCodec<TCollection, TKey>(Type created) : Codec
     /// <summary>True for a collection of .NET, of the compiler or of this library, which is nothing but its elements and its comparer.</summary>
     private static bool IsKnown(Type type) =>
         type.IsArray
-        || type.Assembly == typeof(EntryTable).Assembly
+        || type.Assembly == typeof(Codec).Assembly
         || TypeNames.IsOfPlatform(type)
         || type.IsDefined(typeof(CompilerGeneratedAttribute));
 
@@ -167,7 +166,7 @@ internal abstract class CollectionCodec<TCollection, TKey>(Type created) : Codec
     private void CheckSubstitute(object value, bool isStored)
     {
         var actual = value.GetType();
-        var isDurable = actual.Assembly == typeof(EntryTable).Assembly;
+        var isDurable = actual.Assembly == typeof(Codec).Assembly;
         if (!(_isView ? IsKnown(actual) : Type.IsInterface && actual.IsArray))
             throw new CodecException(
                 $"is a {TypeNames.Describe(actual)}, and would be read back as a {TypeNames.Describe(_created)}. Use that type."
@@ -520,7 +519,7 @@ internal sealed class DictionaryCodec<TCollection, TKey, TValue>(Type created, C
             var name = decoder.ReadUtf8();
             var key = keys.Parse(
                 decoder.Reader,
-                ValueDecoder.ToText(decoder.HasLabels ? StoredForm.WithoutLabel(name) : name)
+                RecordCodec.ToText(decoder.HasLabels ? StoredForm.WithoutLabel(name) : name)
             );
             isInKey = false;
             return new(key, Value.Read(ref decoder)!);

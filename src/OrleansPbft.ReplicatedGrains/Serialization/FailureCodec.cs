@@ -1,6 +1,5 @@
 using Orleans.Serialization.Codecs;
 using Orleans.Serialization.Serializers;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 

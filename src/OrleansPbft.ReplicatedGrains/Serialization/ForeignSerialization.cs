@@ -33,7 +33,7 @@ internal static class ForeignSerialization
 
     /// <summary>Describes a type's serialization hook as a <see cref="Codec.Problem"/>; null if it has none.</summary>
     public static string? FindHookProblem(Type type) =>
-        GrainClass
+        TypeNames
             .AncestorsOf(type)
             .Where(static owner => !TypeNames.IsOfPlatform(owner))
             .SelectMany(HooksOf)

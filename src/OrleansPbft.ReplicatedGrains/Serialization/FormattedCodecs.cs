@@ -3,7 +3,6 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using MessagePack;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 

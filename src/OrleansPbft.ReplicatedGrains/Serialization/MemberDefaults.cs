@@ -19,7 +19,7 @@ internal sealed class MemberDefaults
         var parameters = constructor?.GetParameters() ?? [];
         _constructor = constructor is null ? null : ConstructorInvoker.Create(constructor);
         _arguments = Array.ConvertAll(parameters, static parameter =>
-            parameter is { HasDefaultValue: true, DefaultValue: not null } ? GrainMethod.DefaultOf(parameter) : null
+            parameter is { HasDefaultValue: true, DefaultValue: not null } ? DefaultOf(parameter) : null
         );
         var setsRequired = constructor?.IsDefined(typeof(SetsRequiredMembersAttribute)) == true;
         _required =
@@ -51,4 +51,18 @@ internal sealed class MemberDefaults
     public bool Has(TypeMember member) => !_required.Contains(member.Declared);
 
     public T Create<T>() => _constructor is null ? default! : (T)_constructor.Invoke(_arguments.AsSpan());
+
+    /// <summary>
+    /// Returns a parameter's default value in the parameter's type. Reflection reports null for the <c>default</c> of a
+    /// struct, and a plain number for a nullable enum.
+    /// </summary>
+    public static object? DefaultOf(ParameterInfo parameter) =>
+        Nullable.GetUnderlyingType(parameter.ParameterType) is { } inner
+            ? (
+                inner.IsEnum && parameter.DefaultValue is { } number
+                    ? Enum.ToObject(inner, number)
+                    : parameter.DefaultValue
+            )
+            : parameter.DefaultValue
+                ?? (parameter.ParameterType.IsValueType ? Activator.CreateInstance(parameter.ParameterType) : null);
 }

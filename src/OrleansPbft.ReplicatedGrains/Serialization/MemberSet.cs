@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Text;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -8,7 +7,7 @@ namespace OrleansPbft.ReplicatedGrains;
 internal abstract class MemberSet
 {
     /// <summary>The member that names a derived type.</summary>
-    public const string Discriminator = "$type";
+    public const string Discriminator = Formats.Discriminator;
 
     public const string DiscriminatorProblem =
         $"has a member {Discriminator}, but that key names a derived type. Give the member another name.";
@@ -77,7 +76,7 @@ internal abstract class MemberSet
     /// </summary>
     protected int Find(in ValueDecoder decoder, ReadOnlySpan<byte> key, bool isDerived)
     {
-        var name = ValueDecoder.ToText(key);
+        var name = RecordCodec.ToText(key);
         if (decoder.HasLabels && name.Split(':', 2) is [[StoredForm.LabelMark, .. var id], var labelled])
             name = ChooseKey(id, labelled);
         if (isDerived && name == Discriminator)
@@ -90,7 +89,7 @@ internal abstract class MemberSet
         return (Retired.Contains(name) && !decoder.Reader.IsLiteral) || decoder.Use == ValueUse.Feed ? -1
             : decoder.Reader.SkipsUnknownMembers && name != Discriminator ? UnknownIndex
             : throw new CodecException(
-                $"has no member '{GrainFailure.Shorten(name, 100)}', only: {string.Join(", ", Members.Select(static member => member.Name))}."
+                $"has no member '{FailureText.Shorten(name, 100)}', only: {string.Join(", ", Members.Select(static member => member.Name))}."
             );
     }
 
@@ -189,10 +188,7 @@ internal sealed class MemberSet<T>(IEnumerable<TypeMember> members, Codecs codec
                 // Even false, 0 and null are values, because the member's default may be another.
                 if (index == UnknownIndex && decoder.Reader.Skipped is not null)
                     (dropped ??= []).Add(
-                        (
-                            ValueDecoder.ToText(decoder.HasLabels ? StoredForm.WithoutLabel(key) : key),
-                            decoder.Pack.IsNil
-                        )
+                        (RecordCodec.ToText(decoder.HasLabels ? StoredForm.WithoutLabel(key) : key), decoder.Pack.IsNil)
                     );
                 StoredForm.Skip(ref decoder.Pack);
                 continue;

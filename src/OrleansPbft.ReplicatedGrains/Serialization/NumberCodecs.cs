@@ -5,7 +5,6 @@ using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json;
 using MessagePack;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -139,7 +138,7 @@ internal sealed class FloatCodec<T> : NumberCodec<T>
     }
 
     protected override T ParseQuoted(ValueReader reader, ValueUse use, ReadOnlySpan<byte> text) =>
-        ValueDecoder.ToText(text) switch
+        RecordCodec.ToText(text) switch
         {
             "NaN" => T.NaN,
             "Infinity" => T.PositiveInfinity,

@@ -3,7 +3,6 @@ using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json.Serialization;
 using MessagePack;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -223,7 +222,7 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
 
             var name =
                 ahead.NextMessagePackType == MessagePackType.String
-                    ? ValueDecoder.ToText(StoredForm.ReadUtf8(ref ahead))
+                    ? RecordCodec.ToText(StoredForm.ReadUtf8(ref ahead))
                     : null;
             if (Array.Find(_derived.Value, derived => derived.Name == name).Codec is { } codec)
                 return codec;
@@ -274,11 +273,11 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
                 throw Lacks(member.Name, decoder.Use);
         }
 
-        var reads = GrainTransaction.Current?.EnvironmentReads;
+        var reads = IValueContext.Current?.EnvironmentReads;
         decoder.IsConstructing = true;
         var created = defaults!.Create<T>();
         decoder.IsConstructing = false;
-        if (isRead is not null && GrainTransaction.Current?.EnvironmentReads != reads)
+        if (isRead is not null && IValueContext.Current?.EnvironmentReads != reads)
             NoteKnown(decoder.Reader.KnownMembers, isRead);
         for (var index = 0; index < isRead?.Length; index++)
         {
@@ -322,7 +321,7 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
     private PbftOperationException Outdated(string member) =>
         new(
             ExecutionStatus.Rejected,
-            $"Nothing was sent, because this program's {TypeNames.Describe(Type)} lacks the member '{GrainFailure.Shorten(member, 100)}'. The replicas have sent a value for that member, which the call could erase. "
+            $"Nothing was sent, because this program's {TypeNames.Describe(Type)} lacks the member '{FailureText.Shorten(member, 100)}'. The replicas have sent a value for that member, which the call could erase. "
                 + "Update the program to the replicas' version. See 'pbft docs upgrades upgrade-the-callers'."
         );
 

@@ -9,7 +9,6 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using MessagePack;
 using OrleansPbft.ReplicatedGrains.CompilerServices;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -175,15 +174,6 @@ internal sealed class ClientIdCodec : ScalarCodec<ClientId>
     public override ClientId Copy(ref ValueCopier copier, ClientId value) => value;
 }
 
-/// <summary>A position in the records of this library, such as <c>12.0.3</c>.</summary>
-internal sealed class PositionCodec : ScalarCodec<EventPosition>
-{
-    public override string Format(EventPosition value) => value.ToString();
-
-    public override EventPosition Parse(ValueReader reader, string text) =>
-        EventPosition.TryParse(text, out var position) ? position : throw Mismatch();
-}
-
 /// <summary>Digits in a string, because most readers of JSON round large numbers.</summary>
 internal sealed class BigIntegerCodec : ScalarCodec<BigInteger>
 {
@@ -308,15 +298,11 @@ internal sealed class EnumCodec<T> : ScalarCodec<T>, IEnumCodec
 internal sealed class ReferenceCodec<T> : ScalarCodec<T>
     where T : IAddressable
 {
-    public override string Format(T value) =>
-        value switch
-        {
-            GrainProxy when OrleansFallbackCodec.IsWriting => throw ProxyGuard.Refuse(value),
-            GrainProxy { CallId: not null } => throw new CodecException(
-                "is a reference with a call id, which would be lost. Pass the reference without WithCallId."
-            ),
-            _ => GrainPath.Of(value).ToString(),
-        };
+    public override string Format(T value)
+    {
+        (value as IGrainPathSource)?.RequireStorable();
+        return GrainInterface.PathOf(value).ToString();
+    }
 
     public override T Parse(ValueReader reader, string text) =>
         GrainPath.Parse(text) is { } grain

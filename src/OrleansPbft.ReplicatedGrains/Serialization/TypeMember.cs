@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Reflection;
 using System.Text.Json;
 using System.Text.Json.Serialization;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 

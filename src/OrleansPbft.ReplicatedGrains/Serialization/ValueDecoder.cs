@@ -1,9 +1,7 @@
 using System.Globalization;
 using System.Runtime.CompilerServices;
 using System.Text;
-using System.Text.Unicode;
 using MessagePack;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -41,11 +39,6 @@ internal ref struct ValueDecoder(ValueReader reader, ReadOnlyMemory<byte> bytes,
     /// <summary>The memory that reading has taken so far, in bytes.</summary>
     public long Memory { get; private set; }
 
-    public static string ToText(ReadOnlySpan<byte> utf8) =>
-        Ascii.IsValid(utf8) ? Encoding.Latin1.GetString(utf8) // only widens the bytes
-        : Utf8.IsValid(utf8) ? Encoding.UTF8.GetString(utf8)
-        : throw new CodecException("is not valid Unicode.");
-
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public MessagePackType Peek() => Next = Pack.NextMessagePackType;
 
@@ -78,7 +71,7 @@ internal ref struct ValueDecoder(ValueReader reader, ReadOnlyMemory<byte> bytes,
     /// <inheritdoc cref="StoredForm.ReadUtf8"/>
     public ReadOnlySpan<byte> ReadUtf8() => StoredForm.ReadUtf8(ref Pack);
 
-    public string ReadString() => ToText(ReadUtf8());
+    public string ReadString() => RecordCodec.ToText(ReadUtf8());
 
     public Int128 ReadInteger() =>
         Pack.NextCode == MessagePackCode.UInt64 ? Pack.ReadUInt64() : (Int128)Pack.ReadInt64();

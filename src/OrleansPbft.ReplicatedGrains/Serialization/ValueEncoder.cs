@@ -1,9 +1,7 @@
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using MessagePack;
-using OrleansPbft.Client;
 using OrleansPbft.ReplicatedGrains.CompilerServices;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -27,9 +25,7 @@ internal enum ValueUse
     /// <summary>A state for a projection. Its keys are the current names, so it may be larger than any state.</summary>
     Feed,
 
-    /// <summary>
-    /// A record of this library, such as a reminder. The request pays for it, and not the grain call.
-    /// </summary>
+    /// <summary>A part of a history's entry or of a schema. The request pays for it, and not the grain call.</summary>
     Record,
 }
 
@@ -40,15 +36,10 @@ internal ref struct ValueEncoder(MessagePackBuffer buffer, ValueUse use, ObjectO
     /// <summary>How deep a value may be. The JSON around an argument or a result has up to four more levels.</summary>
     public const int MaxDepth = ServiceJson.MaxDepth - 4;
 
-    /// <summary>
-    /// How much memory reading a value may take. Imports and upgrades check this, so it is part of the stored format.
-    /// </summary>
-    public const long MaxStateMemory = 32 << 20;
-
     public MessagePackWriter Pack = new(buffer.Bytes);
 
     private readonly long _maxBytes = use == ValueUse.Feed ? GrainPrices.MaxBytes : ServiceState.MaxBytes;
-    private long _memoryLeft = IsChecked(use) ? MaxStateMemory : long.MaxValue;
+    private long _memoryLeft = IsChecked(use) ? GrainPrices.MaxStateMemory : long.MaxValue;
     private long _leastBytes; // a lower bound, because the writer tells its position only when it is flushed
     private int _depth;
 
@@ -65,7 +56,7 @@ internal ref struct ValueEncoder(MessagePackBuffer buffer, ValueUse use, ObjectO
     public readonly Span<byte> Scratch => Buffer.Scratch;
 
     /// <summary>For a state, the memory that reading the bytes so far will be charged.</summary>
-    public readonly long StateMemory => MaxStateMemory - _memoryLeft;
+    public readonly long StateMemory => GrainPrices.MaxStateMemory - _memoryLeft;
 
     /// <summary>
     /// True if reading the value calls a constructor or compares objects, which may fail. Such a value is read once
@@ -102,21 +93,8 @@ internal ref struct ValueEncoder(MessagePackBuffer buffer, ValueUse use, ObjectO
 
     public void Leave() => _depth--;
 
-    /// <summary>Inserts the header of a collection whose elements were counted while they were written.</summary>
-    /// <param name="start">What <see cref="Flush"/> returned before the first element.</param>
-    public void InsertHeader(int start, int count, bool isMap)
-    {
-        var length = Flush() - start;
-        if (isMap)
-            Pack.WriteMapHeader(count);
-        else
-            Pack.WriteArrayHeader(count);
-        var header = Scratch[..(Flush() - start - length)];
-        var bytes = MemoryMarshal.AsMemory(Buffer.Bytes.WrittenMemory).Span[start..];
-        bytes[length..].CopyTo(header);
-        bytes[..length].CopyTo(bytes[header.Length..]);
-        header.CopyTo(bytes);
-    }
+    /// <inheritdoc cref="MessagePackBuffer.InsertHeader"/>
+    public void InsertHeader(int start, int count, bool isMap) => Buffer.InsertHeader(ref Pack, start, count, isMap);
 
     /// <summary>Sorts the elements that were written last, by their bytes.</summary>
     /// <param name="bounds">What <see cref="Flush"/> returned before the first element, and after each element.</param>
@@ -192,6 +170,6 @@ internal ref struct ValueEncoder(MessagePackBuffer buffer, ValueUse use, ObjectO
 
     private readonly OperationRejectedException TooMuchMemory() =>
         new(
-            $"{what} would take more than {MaxStateMemory} bytes of memory when it is read. Keep large collections in an IReplicatedDictionary or IReplicatedList."
+            $"{what} would take more than {GrainPrices.MaxStateMemory} bytes of memory when it is read. Keep large collections in an IReplicatedDictionary or IReplicatedList."
         );
 }

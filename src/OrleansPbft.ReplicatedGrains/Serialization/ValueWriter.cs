@@ -1,7 +1,5 @@
 using System.Text.Json;
-using OrleansPbft.Client;
 using OrleansPbft.ReplicatedGrains.CompilerServices;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -107,7 +105,7 @@ internal static class ValueWriter
             codec.WriteObject(ref encoder, value);
             encoder.Finish();
             if (isChecked && encoder.ReadingRunsCode)
-                GrainTransaction.Current?.Reader.Decode(codec, buffer.Bytes.WrittenMemory, use);
+                IValueContext.Current?.Reader.Decode(codec, buffer.Bytes.WrittenMemory, use);
             return encoder.StateMemory;
         }
         catch (CodecException loss)

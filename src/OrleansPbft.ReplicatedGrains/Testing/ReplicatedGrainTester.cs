@@ -3,11 +3,8 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Security;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Testing;
 
@@ -298,7 +295,7 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
         lock (_gate)
         {
             var imported = _first.Parse(lines);
-            var preview = StoredStateCheck.Preview(_classes, imported, options: null, RemovalConsent.None);
+            var preview = UpgradeCheck.Preview(_classes, imported, _first.Options, RemovalConsent.None);
             if (preview.Losses is not [])
                 throw new InvalidDataException(
                     $"An upgrade to these classes would be refused.\n{string.Join('\n', preview.Losses)}"

@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Runs one grain call on this thread, as a request or read of its own and without a session.</summary>

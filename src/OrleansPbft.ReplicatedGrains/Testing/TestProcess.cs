@@ -7,7 +7,6 @@ using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using OrleansPbft.Security;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 

@@ -1,7 +1,5 @@
 using System.Text;
 using System.Text.Encodings.Web;
-using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -46,11 +44,12 @@ internal sealed class TestReplica : IGrainServiceObserver
 
     public TestReplica(GrainClasses classes)
     {
-        _service = new(classes, observer: this) { RoleAuthority = [Authority] };
-        _state = new(new() { Cluster = new(4) }, default, _service)
+        _service = new(classes, observer: this)
         {
-            OnOperationFailed = (_, _, failure) => Failure = failure,
+            RoleAuthority = [Authority],
+            Options = new() { Cluster = new(4) },
         };
+        _state = new(_service.Options, default, _service) { OnOperationFailed = (_, _, failure) => Failure = failure };
     }
 
     /// <summary>The client that may assign names and roles to other clients in a test.</summary>
@@ -85,12 +84,12 @@ internal sealed class TestReplica : IGrainServiceObserver
             .Concat(new FailedWorkStore(values).All.Select(static failed => failed.Id.Sequence.Value))
             .Concat(
                 from failed in new FailedWorkStore(values).All
-                select values.Get<EventPosition>(FailedWorkStore.EndOf(failed.Work.Path)).Sequence.Value
+                select values.Get(Formats.PositionText, FailedWorkStore.EndOf(failed.Work.Path)).Sequence.Value
             )
             .Concat(new OutboxStore(values).All.Select(static request => request.Position.Sequence.Value))
             .Concat(
                 values
-                    .Range<StoredOwners>(OwnerStore.Prefix)
+                    .Range(StoredOwners.Format, OwnerRows.Prefix)
                     .Select(static row => row.Value?.Since?.Position.Sequence.Value ?? 0)
             )
             .Concat(
@@ -100,7 +99,7 @@ internal sealed class TestReplica : IGrainServiceObserver
             .Concat(
                 from row in values.RangeBytes(HistoryStore.Prefix)
                 where !HistoryStore.IsHeader(row.Key)
-                select values.Decode<StoredEntry>(row.Bytes).Sequence
+                select values.Decode(StoredEntry.Format, row.Bytes).Sequence
             )
             .DefaultIfEmpty()
             .Max();
@@ -175,7 +174,7 @@ internal sealed class TestReplica : IGrainServiceObserver
 
     private static bool IsOfNames(Row row) =>
         Encoding.UTF8.GetString(row.KeySpan) is var key
-        && GrainFeatures.KindOf(key) is { } kind
+        && GrainRows.KindOf(key) is { } kind
         && (
             Array.Exists(ClientDirectory.Rows, own => own.Prefix == kind.Prefix)
             || key.StartsWith($"{kind.Prefix}{RoleCalls.HistorySubject}/", StringComparison.Ordinal)
@@ -197,11 +196,11 @@ internal sealed class TestReplica : IGrainServiceObserver
             new(operation.Microseconds),
             new(operation.Sequence),
             0,
-            operation.Seed ?? (ulong)operation.Sequence
+            operation.Seed ?? (ulong)operation.Sequence,
+            operation.FormatVersion
         )
         {
             IsStateFull = operation.IsStateFull,
-            FormatVersion = operation.FormatVersion,
         };
         if (operation.Sequence == 0)
             return new(_state.RunAlone(operation.Operation, context, isRead: true));

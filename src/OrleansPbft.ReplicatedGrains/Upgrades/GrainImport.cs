@@ -2,8 +2,6 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Unicode;
 using MessagePack;
-using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -15,7 +13,12 @@ namespace OrleansPbft.ReplicatedGrains;
 /// The import checks that the grain classes can read everything that it accepts. The <see cref="RowKind"/> of a row
 /// determines how it is imported.
 /// </remarks>
-internal sealed class GrainImport(GrainClasses classes, OrderedStore store, ProtocolOptions options) : IGrainImport
+internal sealed class GrainImport(
+    GrainClasses classes,
+    OrderedStore store,
+    ProtocolOptions options,
+    CheckedFeature[] features
+) : IGrainImport
 {
     /// <summary>A larger record is not parsed again for each entry of its collections.</summary>
     private const int MinLargeRecordBytes = 16 << 10;
@@ -23,7 +26,6 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
     private const string TestDataKey = "$test-data";
 
     private readonly Dictionary<(GrainPath, string), CollectionHeader?> _headers = [];
-    private readonly CallFeature[] _features = GrainFeatures.ForCalls();
     private readonly List<byte[]> _hidden = [];
     private readonly RetiredValues _retired = new();
     private readonly SortedDictionary<string, long> _skipped = new(StringComparer.Ordinal); // lines, by removed type
@@ -33,12 +35,12 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
 
     /// <summary>Marks the export of a tester whose times and random numbers are made up.</summary>
     public static string TestDataLine { get; } =
-        $$"""{"service":"{{ReplicatedGrainService.TableName}}","key":"{{TestDataKey}}","json":true}""" + '\n';
+        $$"""{"service":"{{ExportedEntry.GrainsTable}}","key":"{{TestDataKey}}","json":true}""" + '\n';
 
     public GrainClasses Classes => classes;
 
     /// <summary>The version of the new cluster.</summary>
-    public int FormatVersion => options.FormatVersion;
+    public GrainFormat Format => GrainFormat.Of(options);
 
     public ServiceState State { get; } = new(store);
 
@@ -75,11 +77,11 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
 
     public Removal[] FindRemovals()
     {
-        using var transaction = new GrainTransaction(classes, State, operation: null, caller: null, budget: null);
+        using var transaction = new GrainTransaction(classes, State, Format);
         return
         [
             .. new StoredStateCheck(transaction, options) { Retired = _retired }
-                .FindRemovals(_features)
+                .FindRemovals(features)
                 .Where(static removal => removal.TouchesData),
             .. _skipped.Select(static type => new Removal(
                 RemovedTypes.NameOf(type.Key),
@@ -104,7 +106,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             throw new InvalidDataException(
                 "A ReplicatedGrainTester has written these lines, with made-up times and ids. Call its UseForImport() first, and export again."
             );
-        var kind = GrainFeatures.KindOf(key);
+        var kind = GrainRows.KindOf(key);
         if (FindSkippedType(key, entry.Value) is { } removed)
         {
             _skipped[removed] = _skipped.GetValueOrDefault(removed) + 1;
@@ -125,7 +127,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             State.PutBytes(key, entry.Value.Span);
         else if (kind is null)
             throw new InvalidDataException("The row key of a grain must not begin with a tilde.");
-        else if (!Array.Exists(_features, feature => feature.TryImport(this, kind, key, entry.Value)))
+        else if (!Array.Exists(features, feature => feature.TryImport(this, kind, key, entry.Value)))
             WriteReserved(kind, key, entry.Value);
     }
 
@@ -138,14 +140,14 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
     {
         // No derived row is imported, and a new index or generation of markers may get the prefix of a deleted one.
         _hidden.RemoveAll(static prefix =>
-            GrainFeatures.KindOf(Encoding.UTF8.GetString(prefix.AsSpan().TrimStart(ServiceState.FurtherPart)))?.Import
+            GrainRows.KindOf(Encoding.UTF8.GetString(prefix.AsSpan().TrimStart(ServiceState.FurtherPart)))?.Import
             == OnImport.Rebuild
         );
         _hidden.ForEach(prefix => store.DeletePrefix(prefix));
 
-        using var transaction = new GrainTransaction(classes, State, operation: null, caller: null, budget: null);
+        using var transaction = new GrainTransaction(classes, State, Format);
         var check = new StoredStateCheck(transaction, options);
-        check.Begin(_features, RemovalConsent.None);
+        check.Begin(features, RemovalConsent.None);
         if (check.Losses.Values.FirstOrDefault() is { } conflicts)
             throw new InvalidDataException($"These classes would misread the data. {conflicts}");
         _checkEnum = check.CheckEnum;
@@ -161,7 +163,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         var key = Missing.Key = KeyOf(entry);
         if (FindSkippedType(key, entry.Value) is not null || State.IsHidden(key))
             return;
-        using var transaction = new GrainTransaction(classes, State, operation: null, caller: null, budget: null);
+        using var transaction = new GrainTransaction(classes, State, Format);
         var check = new StoredStateCheck(transaction, options, remedy: "", Missing)
         {
             CheckEnum = _checkEnum,
@@ -170,7 +172,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         };
         var problem =
             key.StartsWith(WorkStore.ByTime, StringComparison.Ordinal)
-                ? StoredRecords.Decode<ScheduledWork>(entry.Value).FindLoss(check)
+                ? (ScheduledWork.Format.Decode(entry.Value) is Reminder reminder ? check.FindLoss(reminder) : null)
             : !key.StartsWith('~')
                 ? FindProblem(
                     check,
@@ -181,8 +183,8 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
                 )
             : key.StartsWith(CollectionHeader.Entries, StringComparison.Ordinal) && State.FindBytes(key) is { } bytes
                 ? FindProblem(check, ValueLocation.Parse(key), bytes)
-            : GrainFeatures.KindOf(key) is { } kind
-                ? _features
+            : GrainRows.KindOf(key) is { } kind
+                ? features
                     .Select(feature => feature.CheckImported(check, kind, key))
                     .FirstOrDefault(static found => found is not null)
             : null;
@@ -202,7 +204,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             where State.Keys($"{grain.Name}/").Any() && !new WorkStore(State).HasReminders(grain.Name)
             select $"No grain of {grain.Name} has a reminder, although its class takes reminders. If they need one, set it in a [Migration]."
         );
-        Array.ForEach(_features, feature => feature.EndChecking(this));
+        Array.ForEach(features, feature => feature.EndChecking(this));
         return [.. Notes];
     }
 
@@ -227,9 +229,9 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
     {
         if (!SkipsRemovedTypes)
             return null;
-        var kind = GrainFeatures.KindOf(key);
+        var kind = GrainRows.KindOf(key);
         var type =
-            kind?.Prefix == WorkStore.ByTime && IsOfType(value, "reminder")
+            kind?.Prefix == WorkStore.ByTime && IsOfType(value, Reminder.Kind)
                 ? Read<ScheduledWork>(value).Grain
                 : RemovedTypes.TypeOf(key, kind);
         return type is not null && new RemovedTypes(State, classes).IsGone(type) ? type : null;
@@ -267,10 +269,10 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
                 State.Put(key, Read<string>(value));
                 break;
             case { Prefix: ClientDirectory.Users }:
-                State.Put(key, true);
+                State.Put(Formats.Boolean, key, true);
                 break;
             case { Prefix: WorkStore.ByTime }
-                when IsOfType(value, "reminder") && Read<ScheduledWork>(value) is Reminder reminder:
+                when IsOfType(value, Reminder.Kind) && Read<ScheduledWork>(value) is Reminder reminder:
                 new WorkStore(State).Add(
                     reminder.IsValid
                         ? reminder

@@ -1,5 +1,3 @@
-using OrleansPbft.Services;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Finds and deletes the rows of grain types that the classes no longer have.</summary>
@@ -16,7 +14,7 @@ internal sealed class RemovedTypes(ServiceState state, GrainClasses classes)
     private static readonly string[] Prefixes =
     [
         "",
-        .. GrainFeatures.Rows.Where(static kind => kind.IsByType).Select(static kind => kind.Prefix),
+        .. GrainRows.All.Where(static kind => kind.IsByType).Select(static kind => kind.Prefix),
     ];
 
     /// <summary>The types that have rows, but no class.</summary>

@@ -1,6 +1,4 @@
 using System.Buffers;
-using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -10,7 +8,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="options">The cluster's options; null for the defaults.</param>
 internal sealed class StoredStateCheck(
     GrainTransaction transaction,
-    ProtocolOptions? options,
+    ProtocolOptions options,
     string remedy = StoredStateCheck.Remedy,
     MissingMembers? missing = null
 )
@@ -24,7 +22,7 @@ internal sealed class StoredStateCheck(
     private const int MinRewrittenBytes = 4 << 10;
 
     // A quarter of a call's limit is left for the call's own changes and its result.
-    private readonly int _maxRewriteBytes = (options ?? new() { Cluster = new(4) }).MaxOutcomeBytes / 4 * 3;
+    private readonly int _maxRewriteBytes = options.MaxOutcomeBytes / 4 * 3;
 
     private readonly Dictionary<GrainClass, int> _removedMigrations = [];
     private readonly Dictionary<string, (long Count, string Example)> _givenUp = [];
@@ -37,8 +35,7 @@ internal sealed class StoredStateCheck(
 
     public GrainTransaction Transaction => transaction;
 
-    /// <summary>The cluster's version, which selects the checks.</summary>
-    public int FormatVersion => options?.FormatVersion ?? FormatVersions.Newest;
+    public GrainFormat Format => transaction.Format;
 
     /// <inheritdoc cref="ValueReader.CheckEnum"/>
     public Action<Type, string>? CheckEnum { get; set; }
@@ -66,42 +63,8 @@ internal sealed class StoredStateCheck(
     /// <summary>The first message for each grain type that would lose data.</summary>
     public SortedDictionary<string, string> Losses => field ??= new(StringComparer.Ordinal);
 
-    /// <summary>Compares these classes with the stored schemas, and reads everything that is stored. Nothing changes.</summary>
-    /// <param name="consent">The removals that are approved; null for none.</param>
-    /// <returns>
-    /// One message for each grain type that would lose data, with its conflicts or else its first loss. And one for each
-    /// removal without which a class cannot be called.
-    /// </returns>
-    public static IReadOnlyList<string> FindLosses(
-        GrainClasses classes,
-        StateTable saved,
-        ProtocolOptions? options = null,
-        RemovalConsent? consent = null
-    )
-    {
-        consent ??= RemovalConsent.None;
-        var found = Run(classes, saved, options, begun: RemovalConsent.None, assumed: consent);
-        return
-        [
-            .. found.Losses,
-            .. consent
-                .FindMissing(found.Removals)
-                .Where(static removal => removal.TouchesData && Removal.BlocksCalls(removal.Name))
-                .Select(static removal => $"The removal {removal} It is not approved. {Removal.Manual}"),
-        ];
-    }
-
-    /// <inheritdoc cref="IUpgradePreview.Preview"/>
-    /// <param name="consent">The removals that are approved already.</param>
-    public static UpgradePreview Preview(
-        GrainClasses classes,
-        StateTable saved,
-        ProtocolOptions? options,
-        RemovalConsent consent
-    ) => Run(classes, saved, options, consent, assumed: RemovalConsent.All);
-
     /// <summary>Lists all removals, sorted by name. Call this after all values were read.</summary>
-    public Removal[] FindRemovals(CallFeature[] features)
+    public Removal[] FindRemovals(CheckedFeature[] features)
     {
         var removed = new RemovedTypes(State, Classes);
         return
@@ -120,7 +83,7 @@ internal sealed class StoredStateCheck(
     }
 
     /// <summary>Compares the classes with what the state says of its data, before any value is read.</summary>
-    public void Begin(CallFeature[] features, RemovalConsent consent)
+    public void Begin(CheckedFeature[] features, RemovalConsent consent)
     {
         Array.ForEach(features, feature => feature.BeginCheck(this));
         foreach (
@@ -128,78 +91,6 @@ internal sealed class StoredStateCheck(
         )
             Losses[grain.Name] =
                 $"The removal {RemovedTypes.NameOf(grain.Name)} is approved, and its rows are not all deleted yet. Try again when they are, or give the new grain type another name.";
-    }
-
-    /// <param name="begun">The removals of types that the running replicas carry out, beyond what the state shows.</param>
-    /// <param name="assumed">The removals of types whose data need not be readable.</param>
-    private static UpgradePreview Run(
-        GrainClasses classes,
-        StateTable saved,
-        ProtocolOptions? options,
-        RemovalConsent begun,
-        RemovalConsent assumed
-    )
-    {
-        var savepoint = saved.Save();
-        var found = GrainStack.Run(() => Scan(classes, saved, options, begun, assumed));
-        saved.RollbackTo(savepoint);
-        return found;
-    }
-
-    private static UpgradePreview Scan(
-        GrainClasses classes,
-        StateTable saved,
-        ProtocolOptions? options,
-        RemovalConsent begun,
-        RemovalConsent assumed
-    )
-    {
-        var store = new OrderedStore();
-        var values = new ServiceState(store, GrainMeter.ChargeLoaded);
-        if (!store.Restore(saved))
-            return new(["The saved state is not a state of replicated grains."], [], []);
-        using var culture = CommonCulture.Enter();
-        using var scan = new GrainTransaction(classes, values, operation: null, caller: null, budget: null);
-        var features = GrainFeatures.ForCalls();
-        var check = new StoredStateCheck(scan, options)
-        {
-            GoneTypes =
-            [
-                .. new RemovedTypes(values, classes).All.Where(type => assumed.Allows(RemovedTypes.NameOf(type))),
-            ],
-        };
-        var losses = check.Losses;
-        check.Begin(features, begun);
-        // All data other than the grains' records, such as entries, has keys that begin with a tilde. Names that begin
-        // outside of ASCII come after those.
-        var records = values
-            .RangeBytes("")
-            .TakeWhile(static entry => entry.Key is not [>= '~', ..])
-            .Concat(values.RangeBytes("", from: $"{(char)('~' + 1)}"));
-        foreach (var (key, bytes) in records)
-        {
-            var path = GrainPath.Parse(key)!.Value;
-            if (!losses.ContainsKey(path.Name) && check.FindLoss(path, new(bytes), readsEntries: true) is { } loss)
-                losses.Add(path.Name, $"{path}: {loss}");
-        }
-
-        foreach (var work in new WorkStore(values).All.SelectMany(check.WithSuccessors))
-        {
-            if (work.FindLoss(check) is not { } loss)
-                continue;
-            if (work.Hold is not null)
-                check.GiveUp(work, loss);
-            else
-                losses.TryAdd(
-                    work.Grain,
-                    $"{work.Path} has the {(work is OneWayCall ? "waiting call" : work.Describe())} {work.Name}, but {loss}"
-                );
-        }
-
-        foreach (var feature in features)
-            feature.FindLosses(check);
-
-        return new([.. losses.Values], check.FindRemovals(features), [.. check.Work]);
     }
 
     /// <summary>
@@ -271,18 +162,19 @@ internal sealed class StoredStateCheck(
         }
     }
 
+    public string? FindLoss(Reminder reminder) =>
+        FindLoss(reminder.Path, static grain =>
+            grain.Type.IsAssignableTo(typeof(IRemindable))
+                ? null
+                : $"its class no longer implements {nameof(IRemindable)}."
+        );
+
     /// <summary>Counts held work that the classes cannot read. It must not keep the members from every later upgrade.</summary>
-    private void GiveUp(ScheduledWork held, string loss)
+    public void GiveUp(ScheduledWork held, string loss)
     {
         var name = HeldWork.RemovalOf(held);
         var (count, example) = _givenUp.GetValueOrDefault(name, (0, $"{held.Path}: {loss}"));
         _givenUp[name] = (count + 1, example);
-    }
-
-    private IEnumerable<ScheduledWork> WithSuccessors(ScheduledWork first)
-    {
-        for (var work = first; work is not null; work = work.FindSuccessor(State))
-            yield return work;
     }
 
     private string? FindLoss(GrainClass grain, GrainPath path, GrainRecord record, bool readsEntries)
@@ -330,7 +222,11 @@ internal sealed class StoredStateCheck(
         try
         {
             foreach (var migration in grain.Migrations.Where(migration => migration.Number > version))
-                migration.CheckArguments(transaction, path, record);
+                migration.CheckArguments(
+                    new(State, transaction, new SchemaStore(State, Classes).FindRetired),
+                    path,
+                    record
+                );
             return null;
         }
         catch (OperationRejectedException unreadable)

@@ -113,7 +113,7 @@ internal static class FailedWorkApi
     private static FailedWorkDocument Describe(FailedWork failed)
     {
         var (work, item) = ((QueuedWork)failed.Work, failed.Work as StreamItem);
-        var data = item?.Item.Bytes ?? StoredRecords.Encode(((OneWayCall)work).Args);
+        var data = item?.Item.Bytes ?? Payload.ArrayFormat.Encode(((OneWayCall)work).Args);
         return new(
             $"{failed.Id}",
             work.Grain,

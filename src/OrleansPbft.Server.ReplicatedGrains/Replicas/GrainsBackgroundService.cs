@@ -13,7 +13,7 @@ internal sealed class GrainsBackgroundService(
     SiloClients clients,
     SiloNodes nodes,
     CurrentEpoch epochs,
-    ReminderClock clock,
+    WorkClock clock,
     TimeProvider time,
     ILogger<GrainsBackgroundService> log
 ) : BackgroundService

@@ -102,7 +102,7 @@ internal sealed class OutboxWorker(
         {
             if (_jobs.GetValueOrDefault((id, member)) is { HasAnswer: true })
                 continue; // the true outcome is on its way
-            var answer = new MemberAnswer(member, OutboxStatus.Cancelled, GrainFailure.Shorten(reason));
+            var answer = new MemberAnswer(member, OutboxStatus.Cancelled, FailureText.Shorten(reason));
             hasEnded |= await SubmitAsync(id, answer, epochs.Cluster, cancelled);
             _jobs.GetValueOrDefault((id, member))?.Cancel();
         }
@@ -339,7 +339,7 @@ internal sealed class OutboxWorker(
                 answer.Status == OutboxStatus.Answered
                     ? (OutboxStatus.AnswerUnusable, failure.Message)
                     : (answer.Status, answer.Text);
-            var substitute = new MemberAnswer(answer.Member, status, GrainFailure.Shorten(reason, MaxErrorChars));
+            var substitute = new MemberAnswer(answer.Member, status, FailureText.Shorten(reason, MaxErrorChars));
             return await SubmitAsync(id, substitute, cluster, stop) ? substitute : null;
         }
     }
@@ -355,7 +355,7 @@ internal sealed class OutboxWorker(
 
     private void Report(OutboxJob job, Exception failure)
     {
-        job.LastError = GrainFailure.Shorten(failure.Message, MaxErrorChars);
+        job.LastError = FailureText.Shorten(failure.Message, MaxErrorChars);
         var limiter = _logLimiters.GetOrAdd(job.Name, _ => new(time.TimestampFrequency));
         if (limiter.TryAdmit(time.GetTimestamp(), out var suppressed))
             log.OutboxAttemptFailed(failure, job.Name, job.Id, job.Attempts, LogLimiter.Describe(suppressed));

@@ -192,7 +192,10 @@ public sealed class RecoverCommandTests : IDisposable
         IReplicatedService[] services = hasListAndGrains
             ?
             [
-                new ReplicatedGrainService(new GrainClasses([], new ServiceCollection().BuildServiceProvider())),
+                new ReplicatedGrainService(new GrainClasses([], new ServiceCollection().BuildServiceProvider()))
+                {
+                    Options = new() { Cluster = new(4) },
+                },
                 new ClientRegister(current.PermanentClients),
             ]
             : [new KeyValueStore()];

@@ -75,7 +75,7 @@ public sealed class ReplayTests : IDisposable
         }
 
         using var provider = new ServiceCollection().BuildServiceProvider();
-        var grains = new ReplicatedGrainService(new([], provider));
+        var grains = new ReplicatedGrainService(new([], provider)) { Options = new() { Cluster = new(4) } };
         var state = new ReplicatedState(
             cluster.Options,
             cluster.Id,

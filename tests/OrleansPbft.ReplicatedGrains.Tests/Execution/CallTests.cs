@@ -1,4 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
+using OrleansPbft.Core;
 using OrleansPbft.Testing;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
@@ -151,8 +152,11 @@ public sealed class CallTests
     }
 
     private static ReplicatedGrainService CreateService() =>
-        new(new([typeof(Account)], new ServiceCollection().AddSingleton(new Fees(0)).BuildServiceProvider()));
+        new(new([typeof(Account)], new ServiceCollection().AddSingleton(new Fees(0)).BuildServiceProvider()))
+        {
+            Options = new() { Cluster = new(4) },
+        };
 
     private static void Apply(ReplicatedGrainService service, ReadOnlySpan<byte> call) =>
-        service.Apply(call, new(new(1), new(1), new(1), 0, 0));
+        service.Apply(call, new(new(1), new(1), new(1), 0, 0, FormatVersions.Newest));
 }

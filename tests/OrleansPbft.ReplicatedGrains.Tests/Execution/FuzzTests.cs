@@ -5,6 +5,7 @@ using System.Text.Json;
 using System.Text.Json.Serialization;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
@@ -57,14 +58,17 @@ public sealed class FuzzTests
         var random = new Random(seed);
         var service = new ReplicatedGrainService(
             new([typeof(Account)], new ServiceCollection().AddSingleton(new Fees(0)).BuildServiceProvider())
-        );
+        )
+        {
+            Options = new() { Cluster = new(4) },
+        };
         var done = 0;
         for (var i = 0; i < calls; i++)
         {
             var call = i == 0 ? CutEmoji : Change(Encoding.UTF8.GetBytes(Calls[random.Next(Calls.Length)]), random);
             try
             {
-                service.Apply(call, new(new(1), new(i + 1), new(i + 1), 0, 0));
+                service.Apply(call, new(new(1), new(i + 1), new(i + 1), 0, 0, FormatVersions.Newest));
                 done++;
             }
             catch (OperationRejectedException) { }
@@ -80,7 +84,10 @@ public sealed class FuzzTests
         Assert.True(
             new ReplicatedGrainService(
                 new([typeof(Account)], new ServiceCollection().AddSingleton(new Fees(0)).BuildServiceProvider())
-            ).Restore(service.State)
+            )
+            {
+                Options = new() { Cluster = new(4) },
+            }.Restore(service.State)
         );
     }
 

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Concurrency;
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
@@ -112,7 +113,14 @@ public sealed class RuntimeInvariantTests
         for (var hours = 0; hours < 3; hours++)
             _grains.Service.Applier.OnDiscarded(
                 Client.GrainCall.Remind.Encode(),
-                new(default, now.Plus(TimeSpan.FromHours(hours)), new(hours + 1), Position: 0, Seed: 0)
+                new(
+                    default,
+                    now.Plus(TimeSpan.FromHours(hours)),
+                    new(hours + 1),
+                    Position: 0,
+                    Seed: 0,
+                    FormatVersions.Newest
+                )
             );
 
         Assert.Equal(2, Assert.Single(scheduled.All).Postponements);
@@ -126,7 +134,7 @@ public sealed class RuntimeInvariantTests
                 default,
                 "Grain/b",
                 Caller: null,
-                [new(StoredRecords.Encode(new string('x', chars)))]
+                [new(Formats.Text.Encode(new string('x', chars)))]
             );
     }
 

@@ -21,7 +21,10 @@ public sealed class SharedRequestTests
     private readonly ExecutedGrains _grains = new(typeof(UnboundedGrain), typeof(ReminderGrain));
     private readonly ReplicatedGrainService _service = new(
         new([typeof(UnboundedGrain)], new ServiceCollection().BuildServiceProvider())
-    );
+    )
+    {
+        Options = new() { Cluster = new(4) },
+    };
 
     [Fact]
     public void Each_executed_call_of_a_read_has_the_full_step_limit()

@@ -125,7 +125,7 @@ public sealed class WriteLimitTests : LogbookRig
         Assert.Empty(FindLosses<NewLine>(maxBatchBytes: 4 << 20));
 
         IReadOnlyList<string> FindLosses<TLine>(int maxBatchBytes) =>
-            StoredStateCheck.FindLosses(
+            UpgradeCheck.FindLosses(
                 new([typeof(ContractTests.Grain<List<TLine>>)], new ServiceCollection().BuildServiceProvider()),
                 Grains.Service.State,
                 new() { Cluster = new(4), MaxBatchBytes = maxBatchBytes }
@@ -139,7 +139,7 @@ public sealed class WriteLimitTests : LogbookRig
             Call("a", nameof(ILogbook.Insert), 0, 2000);
         var classes = new GrainClasses([typeof(Logbook)], Clock.AddTo(new ServiceCollection()).BuildServiceProvider());
 
-        Assert.Empty(StoredStateCheck.FindLosses(classes, Grains.Service.State));
+        Assert.Empty(UpgradeCheck.FindLosses(classes, Grains.Service.State, new() { Cluster = new(4) }));
     }
 
     public sealed record OldLine(int Number);

@@ -21,18 +21,18 @@ public sealed partial class RowKindTests
             .SelectMany(static file => TextWithTilde().Matches(File.ReadAllText(file)))
             .Select(static match => match.Groups[1].Value);
 
-        Assert.Equal(GrainFeatures.Rows.Select(static kind => kind.Prefix).Concat(names).Order(), spelled.Order());
+        Assert.Equal(GrainRows.All.Select(static kind => kind.Prefix).Concat(names).Order(), spelled.Order());
     }
 
     [Fact]
     public void No_kind_hides_another() =>
-        Assert.All(GrainFeatures.Rows, static kind => Assert.Same(kind, GrainFeatures.KindOf(kind.Prefix)));
+        Assert.All(GrainRows.All, static kind => Assert.Same(kind, GrainRows.KindOf(kind.Prefix)));
 
     [Fact]
     public void A_recovery_knows_the_prefix_of_each_kind_that_it_must_report() =>
         Assert.Equal(
-            GrainFeatures
-                .Rows.Where(static kind => kind.Recovery == OnRecovery.Report)
+            GrainRows
+                .All.Where(static kind => kind.Recovery == OnRecovery.Report)
                 .Select(static kind => kind.Prefix)
                 .Order(),
             typeof(ReportedRows).GetFields().Select(static prefix => $"{prefix.GetRawConstantValue()}").Order()
@@ -44,7 +44,7 @@ public sealed partial class RowKindTests
         var page = File.ReadAllLines(Path.Combine(Repository.Root, "docs", "reference", "stored-format.md"));
 
         Assert.Equal(
-            GrainFeatures.Rows.Select(static kind =>
+            GrainRows.All.Select(static kind =>
                 $"| `{kind.Prefix}` | {kind.Import} | {kind.Quota} | {kind.Recovery} |"
             ),
             page.SkipWhile(static line => line != "## Kinds of rows")

@@ -47,9 +47,9 @@ public sealed class FrozenHarbourTests : IDisposable
             .. FrozenDepotTests.AllReplays,
         ];
 
-        var recorded = replays.SelectMany(static replay => replay.RowKeys).Select(GrainFeatures.KindOf);
+        var recorded = replays.SelectMany(static replay => replay.RowKeys).Select(GrainRows.KindOf);
 
-        Assert.Empty(GrainFeatures.Rows.Except(recorded).Select(static kind => kind!.Prefix));
+        Assert.Empty(GrainRows.All.Except(recorded).Select(static kind => kind!.Prefix));
     }
 
     /// <summary>The third set needs FormatVersion 2, which rc.4 lacks.</summary>
@@ -141,7 +141,7 @@ public sealed class FrozenHarbourTests : IDisposable
         {
             Assert.Equal(
                 ["ada@port", "signer@port"],
-                grains.Values.Get<StoredOwners>("~owners/Berth/1/south")!.Current
+                grains.Values.Get(StoredOwners.Format, "~owners/Berth/1/south")!.Current
             );
             await Assert.ThrowsAsync<PbftIndexNotReadyException>(() =>
                 grains.FindKeysAsync(IBerth.ByUse, tenant, cancellationToken: ending)

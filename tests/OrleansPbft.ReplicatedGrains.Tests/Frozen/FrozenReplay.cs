@@ -47,7 +47,10 @@ internal sealed class FrozenReplay
         var provider = new ServiceCollection().AddOptions().BuildServiceProvider();
         ServiceRegistration[] own =
         [
-            new(GrainCall.Service, _ => new ReplicatedGrainService(new(grains, provider))),
+            new(GrainCall.Service, _ => new ReplicatedGrainService(new(grains, provider))
+            {
+                Options = new() { Cluster = new(4) },
+            }),
             new(nameof(KeyValueStore), static _ => new KeyValueStore()),
         ];
         var cluster = EpochContext.CreateMember(

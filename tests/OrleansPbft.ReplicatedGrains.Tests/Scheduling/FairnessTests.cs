@@ -95,7 +95,10 @@ public sealed class FairnessTests : LogbookRig
         Schedule("a", "call"); // younger, but due before the next retry
 
         Assert.Equal(expected, Grains.Service.OldestWork);
-        var restarted = new ReplicatedGrainService(new([], new ServiceCollection().BuildServiceProvider()));
+        var restarted = new ReplicatedGrainService(new([], new ServiceCollection().BuildServiceProvider()))
+        {
+            Options = new() { Cluster = new(4) },
+        };
         Assert.True(restarted.Restore(Grains.Service.State));
         Assert.Equal(expected, restarted.OldestWork);
     }

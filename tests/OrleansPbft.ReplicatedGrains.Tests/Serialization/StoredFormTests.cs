@@ -73,55 +73,6 @@ public sealed class StoredFormTests
         Assert.Equal("""{"#0:count":300,"price":9.95}"""u8, StoredForm.ToJson(Encode(line, ValueUse.Message)));
     }
 
-    [Fact]
-    public void The_members_of_built_in_records_match_the_specification()
-    {
-        Type[] records =
-        [
-            typeof(FailedWork),
-            typeof(FailedCall),
-            typeof(StreamGap),
-            typeof(FailedWorkCount),
-            typeof(OutboxRequest),
-            typeof(ObserverCall),
-            typeof(Subscription),
-            typeof(ClientInfo),
-        ];
-        var page = File.ReadAllText(Path.Combine(OrleansPbft.Tests.Repository.Root, "docs/reference/stored-format.md"));
-        var codecs = records
-            .SelectMany(static type => Codecs.Walk("", Codecs.ForRecords.Of(type)))
-            .Select(static part => part.Codec)
-            .OfType<IObjectCodec>();
-
-        const string OfAllWork = "grain key name due origin postponements waitingSince hold";
-        Assert.Contains($"`{OfAllWork}`", page);
-        Assert.All(codecs.Where(static codec => !codec.Type.IsAbstract), codec =>
-            Assert.Contains(
-                $"`{string.Join(' ', codec.Members.Members.Select(static member => member.Name))}`".Replace(
-                    $"{OfAllWork} ",
-                    ""
-                ),
-                page
-            )
-        );
-    }
-
-    [Fact]
-    public void The_elements_of_built_in_arrays_match_the_specification()
-    {
-        var page = File.ReadAllText(Path.Combine(OrleansPbft.Tests.Repository.Root, "docs/reference/stored-format.md"));
-        var shapes = typeof(StoredEvent)
-            .Assembly.GetTypes()
-            .Where(static type => type.IsDefined(typeof(StoredAsArrayAttribute), inherit: false))
-            .SelectMany(static type => Codecs.Walk("", Codecs.ForRecords.Of(type)))
-            .Select(static part => part.Codec.Shape)
-            .Where(static shape => shape is ['[', ..])
-            .ToList();
-
-        Assert.NotEmpty(shapes);
-        Assert.All(shapes, shape => Assert.Contains($"`{shape}`", page));
-    }
-
     [Theory]
     [InlineData("", "is damaged")]
     [InlineData("9000", "is damaged")] // a byte follows the value

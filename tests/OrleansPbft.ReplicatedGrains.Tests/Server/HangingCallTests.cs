@@ -65,6 +65,7 @@ public sealed class HangingCallTests : IDisposable
         new([typeof(HangingGrain)], new ServiceCollection().BuildServiceProvider())
     )
     {
+        Options = new() { Cluster = new(4) },
         RoleAuthority = [Authority],
     };
     private readonly TestStorage _disk = new();
@@ -132,7 +133,7 @@ public sealed class HangingCallTests : IDisposable
     [Fact]
     public async Task One_user_cannot_lock_out_another_user_the_client_or_another_client()
     {
-        var context = default(OperationContext) with { Client = Authority };
+        var context = default(OperationContext) with { FormatVersion = FormatVersions.Newest, Client = Authority };
         _state.RunAlone(GrainCall.SetRoles($"{Authority}", "web", []).Encode(), context, isRead: false);
         _state.RunAlone(GrainCall.AllowUsers($"{Authority}", new("bank", [])).Encode(), context, isRead: false);
         var (eve, sound) = (new GrainUser("eve@bank", []), MayHang("a", hangs: false));
@@ -570,6 +571,7 @@ public sealed class HangingCallTests : IDisposable
             ExecutedGrains.CallOf<HangingGrain>(nameof(IHangingGrain.HangLater)).Encode(),
             default(OperationContext) with
             {
+                FormatVersion = FormatVersions.Newest,
                 Sequence = new(_service.Values.Revision),
             }, // each call has its own position
             isRead: false

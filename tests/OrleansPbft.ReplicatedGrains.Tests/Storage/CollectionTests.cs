@@ -106,9 +106,10 @@ public sealed class CollectionTests
         var service = CreateService();
         Apply(service, nameof(ICollectionGrain.Fill), 0, 10);
         Assert.Empty(
-            StoredStateCheck.FindLosses(
+            UpgradeCheck.FindLosses(
                 new([typeof(CollectionGrain)], new ServiceCollection().BuildServiceProvider()),
-                service.State
+                service.State,
+                new() { Cluster = new(4) }
             )
         );
 
@@ -147,7 +148,10 @@ public sealed class CollectionTests
     }
 
     private static ReplicatedGrainService CreateService() =>
-        new(new([typeof(CollectionGrain)], new ServiceCollection().BuildServiceProvider()));
+        new(new([typeof(CollectionGrain)], new ServiceCollection().BuildServiceProvider()))
+        {
+            Options = new() { Cluster = new(4) },
+        };
 
     private static long Apply(ReplicatedGrainService service, string method, params int[] args)
     {
@@ -157,7 +161,7 @@ public sealed class CollectionTests
             method,
             [.. args.Select(static argument => JsonSerializer.SerializeToElement(argument))]
         );
-        return service.Apply(call.Encode(), new(new(1), new(1), new(1), 0, 0)).Work;
+        return service.Apply(call.Encode(), new(new(1), new(1), new(1), 0, 0, FormatVersions.Newest)).Work;
     }
 }
 

@@ -48,7 +48,10 @@ public sealed class JournaledTests
     [Fact]
     public void A_write_costs_the_same_after_10_000_events()
     {
-        var service = new ReplicatedGrainService(new([typeof(Tab)], new ServiceCollection().BuildServiceProvider()));
+        var service = new ReplicatedGrainService(new([typeof(Tab)], new ServiceCollection().BuildServiceProvider()))
+        {
+            Options = new() { Cluster = new(4) },
+        };
         Order(10);
         var early = Order(1);
         Order(5000);

@@ -10,7 +10,10 @@ public sealed class LargeCollectionTests
 {
     private readonly ReplicatedGrainService _service = new(
         new([typeof(LargeCollectionGrain)], new ServiceCollection().BuildServiceProvider())
-    );
+    )
+    {
+        Options = new() { Cluster = new(4) },
+    };
 
     [Fact]
     public void Keys_sort_like_their_values_and_equal_values_give_the_same_key()
@@ -98,9 +101,10 @@ public sealed class LargeCollectionTests
         Assert.Equal(2 + (4 * 3), grains.Service.State.Count); // with the record and the schema
         Assert.InRange(batches, 3, 10);
         Assert.Empty(
-            StoredStateCheck.FindLosses(
+            UpgradeCheck.FindLosses(
                 new([typeof(LargeCollectionGrain)], new ServiceCollection().BuildServiceProvider()),
-                grains.Service.State
+                grains.Service.State,
+                new() { Cluster = new(4) }
             )
         );
     }

@@ -1,6 +1,7 @@
 using System.Text;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
@@ -30,7 +31,14 @@ public sealed class StateViewTests
         string shown
     )
     {
-        using var read = new GrainTransaction(_classes, new(new()), operation: null, caller: null, new());
+        using var read = new GrainTransaction(
+            _classes,
+            new(new()),
+            new(FormatVersions.Newest),
+            operation: null,
+            caller: null,
+            new()
+        );
 
         var json = new StateView(read, "Read").ToJson(
             _classes.Get("ImpureConstructorGrain"),
@@ -45,7 +53,14 @@ public sealed class StateViewTests
     [Fact]
     public void A_value_that_cannot_be_converted_does_not_fail_its_page()
     {
-        using var read = new GrainTransaction(_classes, new(new()), operation: null, caller: null, new());
+        using var read = new GrainTransaction(
+            _classes,
+            new(new()),
+            new(FormatVersions.Newest),
+            operation: null,
+            caller: null,
+            new()
+        );
         read.State.PutBytes("ImpureConstructorGrain/broken", RecordOf("{}"));
         read.State.PutBytes("ImpureConstructorGrain/mistyped", RecordOf("""{"fee":"x"}"""));
         read.State.PutBytes("ImpureConstructorGrain/plain", RecordOf("{}"));
@@ -61,7 +76,14 @@ public sealed class StateViewTests
     [Fact]
     public void A_reader_of_one_class_gets_no_value_of_another()
     {
-        using var read = new GrainTransaction(_classes, new(new()), operation: null, caller: null, new());
+        using var read = new GrainTransaction(
+            _classes,
+            new(new()),
+            new(FormatVersions.Newest),
+            operation: null,
+            caller: null,
+            new()
+        );
         read.State.PutBytes("Secret/a", RecordOf("""{"fee":1}"""));
 
         var part = new FeedQuery(read, [new(_classes.Get("ImpureConstructorGrain"), Facet: null)]).ReadPart(
@@ -85,11 +107,11 @@ public sealed class StateViewTests
     [Fact]
     public void The_first_read_after_an_upgrade_is_ordered_so_that_it_can_expire_the_feed()
     {
-        var service = new ReplicatedGrainService(_classes);
+        var service = new ReplicatedGrainService(_classes) { Options = new() { Cluster = new(4) } };
         var call = GrainCall.ReadChanges([], seen: null, after: default(EventPosition)).Encode();
 
         Assert.Throws<OperationRejectedException>(() => service.Query(call));
-        var result = service.Apply(call, new(new(1), new(1), new(1), 0, 1)).Result;
+        var result = service.Apply(call, new(new(1), new(1), new(1), 0, 1, FormatVersions.Newest)).Result;
 
         Assert.True(ServiceJson.Decode<FeedAnswer<ChangePage>>(result.Data.Span).Content!.IsExpired);
     }
@@ -118,7 +140,14 @@ public sealed class StateViewTests
             var stored = ValueWriter.Encode(source.Codec, state, ValueUse.State, "The state");
             var budget = new CallBudget();
             cache.BeginTransaction();
-            using var read = new GrainTransaction(_classes, new(new()), operation: null, caller: null, budget)
+            using var read = new GrainTransaction(
+                _classes,
+                new(new()),
+                new(FormatVersions.Newest),
+                operation: null,
+                caller: null,
+                budget
+            )
             {
                 DecodedStates = cache,
             };
@@ -153,7 +182,9 @@ public sealed class StateViewTests
         Assert.InRange(oneLoad, stored.Length, 2 * stored.Length);
         Assert.Equal(oneLoad, store.BytesVisited);
 
-        Assert.NotNull(Ask(source, ReadSecond, new GrainOperation(new(new(1), new(1), new(1), 0, 1))).Bytes);
+        Assert.NotNull(
+            Ask(source, ReadSecond, new GrainOperation(new(new(1), new(1), new(1), 0, 1, FormatVersions.Newest))).Bytes
+        );
         Assert.Equal(2 * oneLoad, store.BytesVisited);
 
         Assert.Null(Ask(source with { Grain = _classes.Get("ImpureConstructorGrain") }, ReadSecond).Bytes);
@@ -164,7 +195,14 @@ public sealed class StateViewTests
         ValuePart Ask(ValueSource allowed, Func<FeedQuery, ValuePart> read, GrainOperation? operation = null)
         {
             cache.BeginTransaction();
-            using var transaction = new GrainTransaction(_classes, new(store), operation, caller: null, new())
+            using var transaction = new GrainTransaction(
+                _classes,
+                new(store),
+                new(FormatVersions.Newest),
+                operation,
+                caller: null,
+                new()
+            )
             {
                 DecodedStates = cache,
             };

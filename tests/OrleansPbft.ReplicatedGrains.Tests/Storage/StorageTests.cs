@@ -30,6 +30,9 @@ public sealed class StorageTests : IDisposable
             _storage,
             cacheBytes: 0,
             new ReplicatedGrainService(new([typeof(QuotaGrain)], new ServiceCollection().BuildServiceProvider()))
+            {
+                Options = new() { Cluster = new(4) },
+            }
         );
 
     public void Dispose() => _directory.Delete(recursive: true);

@@ -34,6 +34,7 @@ internal sealed class CostedReplica
         var options = new ProtocolOptions { Cluster = new(4), LedgerMiB = hasLedger ? 256 : 0 };
         var grains = new ReplicatedGrainService(new(classes, new ServiceCollection().BuildServiceProvider()), new())
         {
+            Options = new() { Cluster = new(4) },
             RoleAuthority = [Caller],
         };
         IReplicatedService[] services = hasLedger

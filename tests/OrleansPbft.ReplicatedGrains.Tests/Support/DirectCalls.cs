@@ -12,6 +12,8 @@ internal static class DirectCalls
         OperationContext context
     )
     {
+        if (context.FormatVersion == 0)
+            context = context with { FormatVersion = service.Options.FormatVersion };
         var tried = OpenRunner(service).Run(call, context, monitor: null);
         service.Applier.OnApplied(
             context,

@@ -50,7 +50,7 @@ internal sealed class ExecutedGrains
 
     public ReplicatedState State => _states[0];
 
-    public ReminderClock Clock { get; } = new();
+    public WorkClock Clock { get; } = new();
 
     /// <summary>The costs of the calls at all replicas together.</summary>
     public MethodProfiler Profiler { get; }

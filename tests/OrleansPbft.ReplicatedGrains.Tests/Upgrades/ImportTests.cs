@@ -238,7 +238,11 @@ public sealed class ImportTests : IDisposable
             new MemoryStateStorage(),
             ReplicatedState.DefaultCacheBytes,
             [
-                new ReplicatedGrainService(classes) { RoleAuthority = RoleAuthorityList.Parse(authority) },
+                new ReplicatedGrainService(classes)
+                {
+                    Options = new() { Cluster = new(4) },
+                    RoleAuthority = RoleAuthorityList.Parse(authority),
+                },
                 .. otherServices,
             ]
         );

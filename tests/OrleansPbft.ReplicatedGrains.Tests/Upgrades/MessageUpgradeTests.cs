@@ -244,7 +244,12 @@ public sealed partial class MessageUpgradeTests : IDisposable
 
         Answer(service, id, member: 0, "[]");
 
-        var preview = StoredStateCheck.Preview(ClassesOf(typeof(Payer)), service.State, null, RemovalConsent.None);
+        var preview = UpgradeCheck.Preview(
+            ClassesOf(typeof(Payer)),
+            service.State,
+            new() { Cluster = new(4) },
+            RemovalConsent.None
+        );
         Assert.StartsWith("Payer/a.OnPaid cannot use the answer of replica-0.", Assert.Single(preview.Work));
         Assert.StartsWith("AnswerUnusable The answer cannot be read", await RestoreAsync(service, old));
     }
@@ -276,7 +281,7 @@ public sealed partial class MessageUpgradeTests : IDisposable
     {
         var classes = ClassesOf(grains);
         var state = new TestReplica(classes).Parse(old.Export());
-        var preview = StoredStateCheck.Preview(classes, state, options: null, RemovalConsent.None);
+        var preview = UpgradeCheck.Preview(classes, state, new() { Cluster = new(4) }, RemovalConsent.None);
         Assert.Empty(preview.Losses);
         return preview.Work;
     }
@@ -290,20 +295,24 @@ public sealed partial class MessageUpgradeTests : IDisposable
     private static ReplicatedGrainService StartUnchecked(string lines, ReplicatedGrainTester old, Type grain)
     {
         var classes = ClassesOf(grain);
-        var service = new ReplicatedGrainService(classes) { Members = new([.. old.Members], []) };
+        var service = new ReplicatedGrainService(classes)
+        {
+            Options = new() { Cluster = new(4) },
+            Members = new([.. old.Members], []),
+        };
         service.Restore(new TestReplica(classes).Parse(lines));
         return service;
     }
 
     private static OperationContext Later(ReplicatedGrainTester old) =>
-        new(new(1), new(old.Time.AddMinutes(1).ToUnixTimeMilliseconds() * 1000), new(99), 0, 0);
+        new(new(1), new(old.Time.AddMinutes(1).ToUnixTimeMilliseconds() * 1000), new(99), 0, 0, FormatVersions.Newest);
 
     private static void Answer(ReplicatedGrainService service, Guid id, int member, string json) =>
         service.Apply(
             GrainCall
                 .Answer(id, new MemberAnswer(MemberKeys.LocalName(member), OutboxStatus.Answered, json), [])
                 .Encode(),
-            new(new(1), new(new OutboxStore(service.Values).Find(id)!.Sent), new(98), 0, 0)
+            new(new(1), new(new OutboxStore(service.Values).Find(id)!.Sent), new(98), 0, 0, FormatVersions.Newest)
         );
 
     private static Task<string> RestoreAsync(ReplicatedGrainService service, ReplicatedGrainTester old)

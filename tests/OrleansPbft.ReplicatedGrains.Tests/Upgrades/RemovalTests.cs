@@ -1,5 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 using OrleansPbft.Testing;
 
@@ -107,12 +108,18 @@ public sealed class RemovalTests
         Assert.Contains("1 row of ~history/", removed.Description);
         Assert.Contains("not all deleted yet", Assert.Single(Preview(old, typeof(Daily.Badge), removed.Name).Losses));
 
-        var hidden = new ReplicatedGrainService(ClassesOf(typeof(Dossier))) { Removals = new([removed.Name]) };
+        var hidden = new ReplicatedGrainService(ClassesOf(typeof(Dossier)))
+        {
+            Options = new() { Cluster = new(4) },
+            Removals = new([removed.Name]),
+        };
         hidden.Restore(new TestReplica(ClassesOf(typeof(Dossier))).Parse(old.ExportRows()));
-        hidden.Apply(GrainCall.WhoAmI.Encode(), new(new(1), new(1), new(9), 0, 0));
+        hidden.Apply(GrainCall.WhoAmI.Encode(), new(new(1), new(1), new(9), 0, 0, FormatVersions.Newest));
         Assert.Contains(
             "not all deleted yet",
-            Assert.Single(StoredStateCheck.FindLosses(ClassesOf(typeof(Daily.Badge)), hidden.State))
+            Assert.Single(
+                UpgradeCheck.FindLosses(ClassesOf(typeof(Daily.Badge)), hidden.State, new() { Cluster = new(4) })
+            )
         );
 
         var without = new ReplicatedGrainTester(typeof(Dossier));
@@ -160,7 +167,12 @@ public sealed class RemovalTests
     private static UpgradePreview Preview(ReplicatedGrainTester old, Type grain, params string[] approved)
     {
         var classes = ClassesOf(grain);
-        return StoredStateCheck.Preview(classes, new TestReplica(classes).Parse(old.ExportRows()), null, new(approved));
+        return UpgradeCheck.Preview(
+            classes,
+            new TestReplica(classes).Parse(old.ExportRows()),
+            new() { Cluster = new(4) },
+            new(approved)
+        );
     }
 
     private static ReplicatedGrainTester Issue(Type grain, params (string Key, string Text)[] badges)

@@ -39,7 +39,7 @@ public sealed class StoredStateTests
     public void A_grain_type_that_has_states_or_reminders_cannot_be_removed_or_renamed()
     {
         var none = new GrainClasses([], new ServiceCollection().BuildServiceProvider());
-        var old = new ReplicatedGrainService(none);
+        var old = new ReplicatedGrainService(none) { Options = new() { Cluster = new(4) } };
         old.Values.PutBytes("Box/alice", Services.StoredForm.FromJson(Encoding.UTF8.GetBytes(Stored)));
         new WorkStore(old.Values).Add(new Reminder("Clock", "hall", "ring", Due: 1, First: 1, Period: 0));
 
@@ -48,7 +48,7 @@ public sealed class StoredStateTests
                 "Box/alice: there is no grain Box any more. If its interface was renamed, give that [Alias(\"Box\")].",
                 "Clock/hall has the reminder ring, but there is no grain Clock any more. If its interface was renamed, give that [Alias(\"Clock\")].",
             ],
-            StoredStateCheck.FindLosses(none, old.State)
+            UpgradeCheck.FindLosses(none, old.State, new() { Cluster = new(4) })
         );
     }
 
@@ -68,9 +68,9 @@ public sealed class StoredStateTests
             [typeof(ContractTests.Grain<>).MakeGenericType(state)],
             new ServiceCollection().BuildServiceProvider()
         );
-        var old = new ReplicatedGrainService(classes);
+        var old = new ReplicatedGrainService(classes) { Options = new() { Cluster = new(4) } };
         old.Values.PutBytes("Box/alice", Services.StoredForm.FromJson(Encoding.UTF8.GetBytes(stored)));
-        return StoredStateCheck.FindLosses(classes, old.State);
+        return UpgradeCheck.FindLosses(classes, old.State, new() { Cluster = new(4) });
     }
 
     public sealed class Purse<TCents, TColour, TLine>

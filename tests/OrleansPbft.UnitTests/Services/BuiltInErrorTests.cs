@@ -24,7 +24,13 @@ public sealed class BuiltInErrorTests
     public void Each_code_is_used()
     {
         var source = string.Concat(
-            new[] { "OrleansPbft.Core", "OrleansPbft.Services", "OrleansPbft.ReplicatedGrains" }
+            new[]
+            {
+                "OrleansPbft.Core",
+                "OrleansPbft.Services",
+                "OrleansPbft.GrainStore",
+                "OrleansPbft.ReplicatedGrains",
+            }
                 .SelectMany(static name => Repository.FilesBelow(Path.Combine(Repository.Root, "src", name), "*.cs"))
                 .Select(static file => File.ReadAllText(file))
         );

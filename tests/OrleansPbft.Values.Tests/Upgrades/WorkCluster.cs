@@ -4,6 +4,7 @@ using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.GrainStore;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Server;
 using OrleansPbft.Services;
@@ -65,7 +66,7 @@ internal sealed class WorkCluster : IGrainServiceObserver
     /// <summary>Discards the failed work that has a text in its arguments. Returns false if there is none.</summary>
     public bool TryDiscard(string text) =>
         new FailedWorkStore(_service.Values).All.FirstOrDefault(failed =>
-            Encoding.UTF8.GetString(StoredRecords.Encode(failed)).Contains(text, StringComparison.Ordinal)
+            Encoding.UTF8.GetString(FailedWork.Format.Encode(failed)).Contains(text, StringComparison.Ordinal)
         )
             is { } kept
         && Run(GrainCall.DecideWork(new WorkDecision(Member, kept.Id, Discards: true), []), Key).GetInt32() == 0;
@@ -81,7 +82,7 @@ internal sealed class WorkCluster : IGrainServiceObserver
 
     /// <summary>Runs the members' check of an upgrade.</summary>
     public UpgradePreview Check(WorkVersion next) =>
-        StoredStateCheck.Preview(ClassesOf(next), _service.State.Copy(), options: null, RemovalConsent.None);
+        UpgradeCheck.Preview(ClassesOf(next), _service.State.Copy(), new() { Cluster = new(4) }, RemovalConsent.None);
 
     public void Upgrade(WorkVersion next, string[] removals)
     {
@@ -150,6 +151,7 @@ internal sealed class WorkCluster : IGrainServiceObserver
     private ReplicatedGrainService CreateService() =>
         new(ClassesOf(Version), observer: this)
         {
+            Options = new() { Cluster = new(4) },
             RoleAuthority = [TestReplica.Authority],
             Members = new([Member], []),
             ListedClients = _clients,
@@ -165,7 +167,7 @@ internal sealed class WorkCluster : IGrainServiceObserver
 
     private JsonElement Run(GrainCall call, ClientId client)
     {
-        var context = new OperationContext(client, Now, new(++_sequence), 0, (ulong)_sequence);
+        var context = new OperationContext(client, Now, new(++_sequence), 0, (ulong)_sequence, FormatVersions.Newest);
         var result = new TestOutcome(
             GrainStack.Run(() => _state.RunAlone(call.Encode(), context, isRead: false))
         ).Read();

@@ -3,6 +3,7 @@ using System.Collections.Immutable;
 using System.Numerics;
 using System.Runtime.CompilerServices;
 using System.Text;
+using OrleansPbft.GrainStore;
 using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Weaver.Tests;

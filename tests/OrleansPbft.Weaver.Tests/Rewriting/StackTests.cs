@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using OrleansPbft.GrainStore;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Services;
 
@@ -11,7 +12,7 @@ public sealed class StackTests : IDisposable
 {
     private readonly TestProject _project = new();
 
-    private static int Depth => GrainMeter.Current!.Depth;
+    private static int Depth => CallBudget.Current!.Depth;
 
     public void Dispose() => _project.Dispose();
 

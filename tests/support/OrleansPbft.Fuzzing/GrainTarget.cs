@@ -127,7 +127,7 @@ internal sealed class GrainTarget : ITarget
     private bool Run(TestReplica replica, byte[] call, int sequence)
     {
         _ = GrainCall.NameIn(call);
-        _ = ((IPrefetchedService)new ReplicatedGrainService(_classes))
+        _ = ((IPrefetchedService)new ReplicatedGrainService(_classes) { Options = new() { Cluster = new(4) } })
             .PredictKeys([(TestReplica.Authority, call)], _cache)
             .Sum(static keys => keys.Count());
         return IsDone(0) | IsDone(sequence);

@@ -128,7 +128,7 @@ internal sealed class ReceiptTarget : ITarget
     private bool IsDone(ReadOnlyMemory<byte> operation, bool isRead)
     {
         _state.OnOperationFailed = static (_, _, failure) => Assert.IsType<OperationRejectedException>(failure);
-        var context = new OperationContext(Authority, Make.Noon, new(2), Position: 0, Seed: 0);
+        var context = new OperationContext(Authority, Make.Noon, new(2), Position: 0, Seed: 0, FormatVersions.Newest);
         Assert.True(OperationResults.TryRead(_state.RunBuiltIn(operation.Span, context, isRead), out var results));
         return results[0].Status == ExecutionStatus.Done;
     }

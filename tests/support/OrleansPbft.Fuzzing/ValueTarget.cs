@@ -1,5 +1,7 @@
 using System.Text;
 using Microsoft.Extensions.DependencyInjection;
+using OrleansPbft.Core;
+using OrleansPbft.GrainStore;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Services;
 
@@ -33,7 +35,14 @@ internal sealed class ValueTarget : ITarget
     {
         if (StoredForm.TryToJson(input, dropsLabels: use == ValueUse.Message) is { } json)
             Assert.Equal(json, StoredForm.ToJson(StoredForm.FromJson(json)));
-        using var transaction = new GrainTransaction(_classes, new(new()), operation: null, caller: null, new());
+        using var transaction = new GrainTransaction(
+            _classes,
+            new(new()),
+            new(FormatVersions.Newest),
+            operation: null,
+            caller: null,
+            new()
+        );
         var reader = transaction.Reader;
         byte[] bytes;
         try

@@ -12,23 +12,18 @@ namespace OrleansPbft.Core;
 /// A seed for pseudo-random numbers, which differs for every operation. It is not secret, and a faulty primary can
 /// influence it.
 /// </param>
+/// <param name="FormatVersion">The version whose behaviour the batch has.</param>
 internal readonly record struct OperationContext(
     ClientId Client,
     Instant Timestamp,
     SequenceNumber Sequence,
     int Position,
-    ulong Seed
+    ulong Seed,
+    int FormatVersion
 )
 {
     /// <summary>The operation's index in its request, from 0.</summary>
     public int IndexInRequest { get; init; }
-
-    /// <summary>The version whose behaviour the batch has. Outside of a batch, it is the newest.</summary>
-    public int FormatVersion
-    {
-        get => field == 0 ? FormatVersions.Newest : field;
-        init;
-    }
 
     /// <summary>The members' shares of the state when this batch began; null outside a federation.</summary>
     public MemberQuota? Quota { get; init; }

@@ -93,7 +93,7 @@ internal sealed class ArgumentShape
     private static byte[][] Encode(Codec codec, ParameterInfo? parameter)
     {
         var value = parameter is { HasDefaultValue: true, DefaultValue: not null }
-            ? GrainMethod.DefaultOf(parameter)
+            ? MemberDefaults.DefaultOf(parameter)
             : Array.CreateInstance(codec.Type, 1).GetValue(0);
         try
         {

@@ -1,7 +1,5 @@
 using System.Text;
 using System.Text.Unicode;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
 

@@ -1,7 +1,5 @@
 using System.Text;
 using System.Text.Json;
-using OrleansPbft.Client;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 

@@ -1,5 +1,3 @@
-using OrleansPbft.Client;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Allows a signed write at most one <see cref="SignedOutcome"/>, even if resent.</summary>

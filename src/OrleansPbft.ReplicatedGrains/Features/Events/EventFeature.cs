@@ -1,7 +1,4 @@
 using System.Text.Json;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -12,20 +9,9 @@ internal interface IEventRecorder
 }
 
 /// <summary>Appends to the <see cref="EventLog"/>s, and answers their subscribers.</summary>
-internal sealed class EventFeature : CallFeature
+internal sealed class EventFeature : CheckedFeature
 {
     private readonly SortedSet<string> _importedLogs = new(StringComparer.Ordinal);
-
-    public override RowKind[] Rows =>
-        [
-            new(EventSegments.Prefix, OnImport.LeaveOut) { IsByType = true },
-            new(EventLog.HeaderPrefix, OnImport.Rebuild, InQuota.Ignored) { IsByType = true },
-            new(EventLog.MarkerPrefix, OnImport.Rebuild) { IsCommon = true, IsByType = true },
-            new(EventLog.IndexPrefix, OnImport.Rebuild) { IsByType = true },
-            new(EventEraser.Prefix, OnImport.Rebuild, InQuota.Deletion) { IsByType = true },
-        ];
-
-    public override BatchFeature ForBatches(BatchContext context) => new EventEraser(context.State);
 
     public static void Publish(GrainActivation publisher, object @event)
     {
@@ -108,7 +94,7 @@ internal sealed class EventFeature : CallFeature
                         && published.Position < new ErasureMark(transaction.State, sender).Position
                     )
                         ? null
-                        : published.WithoutRetired(PublisherOf(published), transaction.FormatVersion),
+                        : published.WithoutRetired(PublisherOf(published), transaction.Format),
                 findRetired ?? (published => published.FindRetiredMembers(PublisherOf(published)))
             );
             return ServiceJson.Encode(restrict?.Invoke(page) ?? page);
@@ -151,7 +137,8 @@ internal sealed class EventFeature : CallFeature
     }
 
     public override IEnumerable<PredictedRow> Predict(RowPredictor rows, GrainClass grain, GrainPath[] paths) =>
-        rows.Follow(EventLog.PredictMarkers(grain.Name)) is { } markers
+        rows.Follow(new(EventLog.HeaderPrefix + grain.Name, header => EventLog.MarkersOf(grain.Name, header)))
+            is { } markers
             ? paths.Select(path => new PredictedRow(markers + path.Key))
             : [];
 

@@ -44,7 +44,7 @@ public sealed class GrainEvent
     public bool TryGet<T>([NotNullWhen(true)] out T? value)
     {
         var codecs = Codecs.For(typeof(T).Assembly);
-        var type = Array.Find(Candidates<T>.Types, candidate => IsOf(candidate, Name, _event.Namespace));
+        var type = Array.Find(Candidates<T>.Types, candidate => TypeNames.IsNamed(candidate, Name, _event.Namespace));
         value = type is null ? default : (T)Read(codecs.Of(type))!;
         return type is not null;
     }
@@ -52,11 +52,6 @@ public sealed class GrainEvent
     /// <summary>Formats the event for display.</summary>
     /// <returns>The position, key, name and data, separated by spaces.</returns>
     public override string ToString() => $"{Position} {Key} {Name} {Data}";
-
-    /// <remarks>An imported history may have a whole alias as the name.</remarks>
-    internal static bool IsOf(Type type, string name, string? @namespace) =>
-        (TypeNames.DescribeByAlias(type) == name && TypeNames.NamespaceOf(type) == @namespace)
-        || (@namespace is null && (TypeNames.AliasOf(type) ?? type.FullName) == name);
 
     /// <summary>Reads the value of an event or a stream item.</summary>
     internal object? Read(Codec codec)

@@ -1,6 +1,3 @@
-using OrleansPbft.Core;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
@@ -12,12 +9,10 @@ namespace OrleansPbft.ReplicatedGrains;
 /// values, and not the values at the time of the change. A value's key in the replicated state is called its location.
 /// <see cref="FeedQuery"/> answers the readers.
 /// </remarks>
-internal sealed class ChangeFeed(ServiceState state, GrainClasses classes, int format)
+internal sealed class ChangeFeed(ServiceState state, GrainClasses classes, GrainFormat format)
 {
     /// <summary>The name of the feed's <see cref="EventLog"/>.</summary>
     public const string Log = "~changes";
-
-    public const string ClassesKey = "~feed";
 
     /// <summary>FormatVersion 1 has fed no state that has its default, so raising the version fills all tables again.</summary>
     private const string Defaults = "$defaults";
@@ -25,11 +20,11 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes, int f
     private readonly EventLog _log = new(state, Log);
 
     /// <summary>False between a change of the fed classes and the next <see cref="FollowClasses"/>.</summary>
-    public bool HasFollowedClasses => (state.Get<string[]>(ClassesKey) ?? []).SequenceEqual(Promised);
+    public bool HasFollowedClasses => (state.Get(Formats.Texts, GrainRows.FedClasses) ?? []).SequenceEqual(Promised);
 
     /// <summary>Names each class whose changes the feed has, and after a slash what more it has of them.</summary>
     private string[] Promised =>
-        format == 1
+        !format.FeedsDefaults
             ? classes.Fed
             :
             [
@@ -44,8 +39,8 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes, int f
     {
         if (HasFollowedClasses)
             return;
-        var followed = state.Get<string[]>(ClassesKey);
-        state.Put(ClassesKey, Promised);
+        var followed = state.Get(Formats.Texts, GrainRows.FedClasses);
+        state.Put(Formats.Texts, GrainRows.FedClasses, Promised);
         if (followed is null)
         {
             _log.Expire(operation.NextPosition());
@@ -88,7 +83,7 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes, int f
     /// </summary>
     public void Record(GrainOperation operation, Savepoint beforeCall)
     {
-        var changes = FedChangesSince(beforeCall, withHistory: format > 1);
+        var changes = FedChangesSince(beforeCall, withHistory: format.FeedsHistory);
         var cleared = ServiceState.DeletedPrefixesIn(changes).Select(static prefix => prefix.TrimEnd('/'));
         Append(ServiceState.KeysIn(changes).Concat(cleared).Distinct(), operation);
     }

@@ -1,15 +1,10 @@
-using OrleansPbft.Client;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Writes the <see cref="ChangeFeed"/>, and answers the projections that follow it.</summary>
 internal sealed class FeedFeature : CallFeature
 {
-    public override RowKind[] Rows => [new(ChangeFeed.ClassesKey, OnImport.Rebuild)];
-
     public override void Reconcile(RunningCall call) =>
-        new ChangeFeed(call.State, call.Classes, call.FormatVersion).FollowClasses(call.Ordered!);
+        new ChangeFeed(call.State, call.Classes, call.Format).FollowClasses(call.Ordered!);
 
     public override void Charge(RunningCall call) => FeedOf(call)?.Charge(call.Start);
 
@@ -20,12 +15,12 @@ internal sealed class FeedFeature : CallFeature
         // A removal hides values in old entries, and a member whose versions are kept may be gone.
         if (
             grain.FeedsHistory
-            && call.FormatVersion > 1
+            && call.Format.FeedsHistory
             && (members is not [] || new RemovalTimes(call.State).Find(grain.Name) is not null)
         )
             members = [.. members, ValueSource.History];
         if (grain.IsFed)
-            new ChangeFeed(call.State, call.Classes, call.FormatVersion).Invalidate(grain, members, call.Ordered!);
+            new ChangeFeed(call.State, call.Classes, call.Format).Invalidate(grain, members, call.Ordered!);
     }
 
     public override byte[]? TryAnswer(BuiltInCall call) =>
@@ -43,7 +38,7 @@ internal sealed class FeedFeature : CallFeature
     /// <returns>Null if the call has nothing for the feed. Only a loaded grain changes its rows.</returns>
     private static ChangeFeed? FeedOf(RunningCall call) =>
         call.Ordered is not null && call.SchemaUses.Exists(static use => use.Grain.IsFed)
-            ? new(call.State, call.Classes, call.FormatVersion)
+            ? new(call.State, call.Classes, call.Format)
             : null;
 
     private static byte[] AskFeed<T>(BuiltInCall call, Func<FeedQuery, T> read)

@@ -1,6 +1,4 @@
 using MessagePack;
-using OrleansPbft.Client;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -21,7 +19,7 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
     private readonly EventLog _log = new(transaction.State, ChangeFeed.Log);
     private readonly StateView _view = new(transaction, nameof(GrainCall.ReadChanges));
     private readonly Dictionary<GrainClass, HistoryFeed> _histories = [];
-    private readonly CallBudget _budget = GrainMeter.Current!;
+    private readonly CallBudget _budget = CallBudget.Current!;
 
     /// <summary>
     /// The collections of classes with failed migrations. Such a collection may lack the entries that the migration
@@ -40,7 +38,7 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
     {
         // An upgrade can change defaults without any write. Asking for the ordered operation makes the client repeat an
         // unordered read as a request, which can then invalidate the sources.
-        if (!new ChangeFeed(transaction.State, transaction.Classes, transaction.FormatVersion).HasFollowedClasses)
+        if (!new ChangeFeed(transaction.State, transaction.Classes, transaction.Format).HasFollowedClasses)
             _ = transaction.Ordered;
         foreach (var grain in sources.Select(static source => source.Grain).Distinct())
         {

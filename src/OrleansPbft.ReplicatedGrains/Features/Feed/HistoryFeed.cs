@@ -1,5 +1,3 @@
-using OrleansPbft.Services;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>An entry of a history, or that history's end, with all that a projection needs to know of its neighbours.</summary>
@@ -32,7 +30,7 @@ internal sealed class HistoryFeed(GrainTransaction transaction, GrainClass grain
 
     private readonly ServiceState _state = transaction.State;
 
-    private HistoryRedactor Redactor => field ??= new(_state, transaction.Classes, grain, transaction.FormatVersion);
+    private HistoryRedactor Redactor => field ??= new(_state, transaction.Classes, grain, transaction.Format);
 
     private ClassPeriods Periods => field ??= HistoryFeature.ReadPeriods(_state, transaction.Classes);
 
@@ -44,7 +42,7 @@ internal sealed class HistoryFeed(GrainTransaction transaction, GrainClass grain
         if (grain.History is null)
             throw new OperationRejectedException($"{grain.Name} keeps no history. Put [KeepHistory] on its class.");
         call.RequireReadable(grain, GrainData.History, key: null);
-        if (call.Transaction.FormatVersion == 1)
+        if (!call.Transaction.Format.FeedsHistory)
             throw new OperationRejectedException(
                 "A projection of histories needs FormatVersion 2. See 'pbft docs upgrades upgrade-orleanspbft'."
             );
@@ -104,7 +102,7 @@ internal sealed class HistoryFeed(GrainTransaction transaction, GrainClass grain
                 );
             codec = Array.Find(members, member => member.Name == name).Codec
                 ?? throw new OperationRejectedException(
-                    $"{grain.Name} has no member '{GrainFailure.Shorten(path, 200)}'. In that place it has: {string.Join(", ", known.DefaultIfEmpty("nothing"))}."
+                    $"{grain.Name} has no member '{FailureText.Shorten(path, 200)}'. In that place it has: {string.Join(", ", known.DefaultIfEmpty("nothing"))}."
                 );
             parent += $"{name}.";
         }
@@ -130,7 +128,7 @@ internal sealed class HistoryFeed(GrainTransaction transaction, GrainClass grain
     private FedEntry ReadEntry(HistoryStore history, ValueLocation location, ReadOnlyMemory<byte> stored)
     {
         var number = HistoryStore.NumberIn(location.Text)!.Value;
-        var (entry, previous) = (_state.Decode<StoredEntry>(stored), history.Find(number - 1));
+        var (entry, previous) = (_state.Decode(StoredEntry.Format, stored), history.Find(number - 1));
         return new(
             number,
             entry.Notes.HasFlag(HistoryNotes.FollowsGap) || (previous is null && number > 1),

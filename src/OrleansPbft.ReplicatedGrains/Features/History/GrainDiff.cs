@@ -1,8 +1,6 @@
 using System.Globalization;
 using System.Runtime.CompilerServices;
 using MessagePack;
-using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -196,7 +194,7 @@ internal sealed class GrainDiff(GrainActivation grain)
             var index = (long)(
                 Int128.Parse(orderedKey, NumberStyles.HexNumber, CultureInfo.InvariantCulture) + long.MinValue
             );
-            CompareValue(new(facet.Name, new(StoredRecords.Encode(index)), Level: 1), facet.Codec, before, after);
+            CompareValue(new(facet.Name, new(Formats.Int64.Encode(index)), Level: 1), facet.Codec, before, after);
         }
         else if (
             facet.Codec is IObjectCodec { Type.IsGenericType: true } pair
@@ -246,7 +244,12 @@ internal sealed class GrainDiff(GrainActivation grain)
         var type = DerivedTypeOf(current);
         if (type != DerivedTypeOf(old))
         {
-            _changes.Add(StoredChange.Of(place.Below(MemberSet.Discriminator).Name, type) with { Key = place.Key });
+            _changes.Add(
+                StoredChange.Of(place.Below(MemberSet.Discriminator).Name, Formats.Text, type) with
+                {
+                    Key = place.Key,
+                }
+            );
             old = [];
         }
 

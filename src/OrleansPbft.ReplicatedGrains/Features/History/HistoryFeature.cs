@@ -1,11 +1,7 @@
-using OrleansPbft.Client;
-using OrleansPbft.Core;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Writes and reads the histories of grains (docs/internals/features.md#histories).</summary>
-internal sealed class HistoryFeature : CallFeature
+internal sealed class HistoryFeature : CheckedFeature
 {
     private static readonly (HistoryParts Part, GrainData Right)[] Rights =
     [
@@ -15,15 +11,6 @@ internal sealed class HistoryFeature : CallFeature
 
     private ClassPeriods? _periods;
     private (GrainTransaction? Transaction, long Bytes) _written; // by entries, including those that were rolled back
-
-    public override RowKind[] Rows =>
-        [
-            new(HistoryStore.Prefix, OnImport.Convert, InQuota.Ignored) { IsByType = true },
-            new(HistoryStore.ClassesKey, OnImport.Copy),
-            new(HistorySweeper.Prefix, OnImport.Rebuild, InQuota.Ignored) { IsByType = true },
-        ];
-
-    public override BatchFeature ForBatches(BatchContext context) => new HistorySweeper(context.State);
 
     /// <summary>Appends to the history of a built-in subject. Nothing erases such a history, and it never expires.</summary>
     public static void Append(
@@ -65,7 +52,7 @@ internal sealed class HistoryFeature : CallFeature
             changes,
             Events: [],
             Member: context.Member,
-            CallId: transaction.FormatVersion > 1 ? transaction.CallId : null
+            CallId: transaction.Format.RecordsCallIds ? transaction.CallId : null
         );
     }
 
@@ -78,8 +65,8 @@ internal sealed class HistoryFeature : CallFeature
         transaction.Ordered.Effects |= OperationEffects.Scheduled;
         var hadEntries = new HistoryStore(transaction.State, grain.Path).Erase();
         new EventLog(transaction.State, grain.Path.Name).Erase(grain.Path.Key);
-        if (transaction.FormatVersion > 1)
-            new ErasureMark(transaction.State, grain.Path).Set(transaction.Ordered);
+        if (transaction.Format.MarksErasures)
+            new ErasureMark(transaction.State, grain.Path).Set(transaction.Ordered.Context);
         grain.HasErasedHistory = true;
         grain.GetComponent<HistoryRecorder>()?.OnErased(hadEntries);
     }
@@ -95,7 +82,12 @@ internal sealed class HistoryFeature : CallFeature
             GrainMeter.Charge(bytes);
     }
 
-    public override bool IsOutdated(ServiceState state, GrainClasses classes, RemovalConsent removals, int format) =>
+    public override bool IsOutdated(
+        ServiceState state,
+        GrainClasses classes,
+        RemovalConsent removals,
+        GrainFormat format
+    ) =>
         HistoryStore
             .ReadClasses(state)
             .Any(stored =>
@@ -113,7 +105,7 @@ internal sealed class HistoryFeature : CallFeature
         var periods = HistoryStore.ReadClasses(call.State);
         if (periods.RemoveAll(stored => stored.Grain == type) == 0)
             return false;
-        call.State.Put(HistoryStore.ClassesKey, periods);
+        call.State.Put(HistoryStore.ClassesKey, periods.ToArray());
         return true;
     }
 
@@ -157,7 +149,7 @@ internal sealed class HistoryFeature : CallFeature
             var losses =
                 from row in check.State.RangeBytes($"{HistoryStore.Prefix}{grain.Name}/")
                 let path = HistoryStore.SubjectOf(row.Key)
-                from kept in check.State.Decode<StoredEntry>(row.Bytes).Events
+                from kept in check.State.Decode(StoredEntry.Format, row.Bytes).Events
                 let published = new StoredEvent(default, default, path.Key, kept.Name, kept.Data, kept.Namespace)
                 let loss = EventFeature.FindLoss(check, grain, published)
                 where loss is not null
@@ -239,7 +231,7 @@ internal sealed class HistoryFeature : CallFeature
         var header = store.Header;
         if (header.Last == 0 && grain.History is null)
             throw new OperationRejectedException($"{grain.Name} keeps no history. Put [KeepHistory] on its class.");
-        var redactor = new HistoryRedactor(transaction.State, transaction.Classes, grain, transaction.FormatVersion);
+        var redactor = new HistoryRedactor(transaction.State, transaction.Classes, grain, transaction.Format);
         return store.Read(query, readable, Show) with
         {
             EndsWithGap =

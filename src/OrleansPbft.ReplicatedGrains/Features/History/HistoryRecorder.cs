@@ -1,5 +1,4 @@
 using Orleans.Streams;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 

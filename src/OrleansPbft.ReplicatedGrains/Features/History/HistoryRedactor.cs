@@ -1,6 +1,3 @@
-using OrleansPbft.Client;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Takes the data that upgrades have removed out of the entries of one class, when they are read.</summary>
@@ -8,9 +5,9 @@ namespace OrleansPbft.ReplicatedGrains;
 /// An entry has the names of its time, and no ids. A member may have been renamed before its removal. So an entry from before
 /// a removal shows only the members whose names the class still has.
 /// </remarks>
-internal sealed class HistoryRedactor(ServiceState state, GrainClasses classes, GrainClass grain, int format)
+internal sealed class HistoryRedactor(ServiceState state, GrainClasses classes, GrainClass grain, GrainFormat format)
 {
-    private readonly RemovalTime? _removal = format > 1 ? new RemovalTimes(state).Find(grain.Name) : null;
+    private readonly RemovalTime? _removal = format.HidesRemovals ? new RemovalTimes(state).Find(grain.Name) : null;
 
     /// <summary>The names that retired ids have had. A new member may have such a name too.</summary>
     private ILookup<string, string> RetiredNames =>
@@ -23,7 +20,7 @@ internal sealed class HistoryRedactor(ServiceState state, GrainClasses classes, 
     /// <summary>Returns the entry with the note <see cref="HistoryNotes.Abridged"/> if it has lost anything.</summary>
     public StoredEntry Apply(StoredEntry entry)
     {
-        if (format == 1)
+        if (!format.HidesRemovals)
             return entry;
         var changes = _removal is null
             ? entry.Changes

@@ -1,5 +1,3 @@
-using OrleansPbft.Services;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Compares a class's <see cref="KeepHistoryAttribute.Days"/> with the stored days. A shorter retention needs consent.</summary>

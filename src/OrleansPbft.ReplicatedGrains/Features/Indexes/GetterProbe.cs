@@ -1,12 +1,13 @@
 using System.Collections;
-using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Runs a getter on stored grains in synthetic calls, each with full limits and no effect.</summary>
-internal sealed class GetterProbe(GrainClasses classes, ServiceState state)
+internal sealed class GetterProbe(GrainClasses classes, ServiceState state, GrainFormat format)
 {
+    public GetterProbe(GrainTransaction outer)
+        : this(outer.Classes, outer.State, outer.Format) { }
+
     /// <summary>The cost of all probes so far.</summary>
     public long Steps { get; private set; }
 
@@ -16,10 +17,10 @@ internal sealed class GetterProbe(GrainClasses classes, ServiceState state)
     /// <summary>True if the last grain had no value because it needs a migration.</summary>
     public bool IsUnmigrated { get; private set; }
 
-    /// <returns>The term; null if the grain is not to be listed; or <see cref="IndexStore.Failed"/>.</returns>
+    /// <returns>The term; null if the grain is not to be listed; or <see cref="IndexRows.Failed"/>.</returns>
     /// <inheritdoc cref="GrainIndex.TermOf" path="/param"/>
     public string? TermOf(GrainIndex index, string key, bool listsNulls) =>
-        TryRead(index.Grain, key, grain => index.TermOf(grain, listsNulls), out var term) ? term : IndexStore.Failed;
+        TryRead(index.Grain, key, grain => TermOf(index, grain, listsNulls), out var term) ? term : IndexRows.Failed;
 
     /// <returns>False if the getter fails, or the grain needs a migration.</returns>
     public bool TryRead<T>(GrainClass grain, string key, Func<GrainActivation, T> getter, out T? value)
@@ -48,13 +49,17 @@ internal sealed class GetterProbe(GrainClasses classes, ServiceState state)
         }
     }
 
+    /// <inheritdoc cref="GrainActivation.RunGetter" path="/exception"/>
+    public static string? TermOf(GrainIndex index, GrainActivation grain, bool listsNulls) =>
+        GrainIndex.TermOf(grain.RunGetter(index.GetterName, () => index.ReadParts(grain.Instance)), listsNulls);
+
     private (T? Value, bool MayVary) Run<T>(GrainClass type, string key, Func<GrainActivation, T> getter, int number)
     {
         IsUnmigrated = false;
         var budget = new CallBudget();
         var savepoint = state.Save();
         using var scope = ExecutionScope.Enter();
-        using var probe = DefaultProbe.Begin(classes, state, number, budget);
+        using var probe = DefaultProbe.Begin(classes, state, format, number, budget);
         try
         {
             var grain = new GrainActivation(probe, type, new(type.Name, key));

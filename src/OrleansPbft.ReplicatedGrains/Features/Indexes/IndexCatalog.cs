@@ -1,5 +1,5 @@
 using System.Globalization;
-using OrleansPbft.Services;
+using System.Runtime.CompilerServices;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -10,9 +10,6 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </remarks>
 internal sealed class IndexCatalog(IEnumerable<GrainIndex> declared)
 {
-    public const string Key = "~indexes";
-    public const string Prefix = "~index/";
-
     private readonly OrderedDictionary<string, GrainIndex> _declared = new(
         declared.Select(static index => KeyValuePair.Create(index.Definition, index))
     );
@@ -20,7 +17,7 @@ internal sealed class IndexCatalog(IEnumerable<GrainIndex> declared)
     private Decoded _last = new([], [], []); // caches the row that a replica of this process has last seen
 
     /// <summary>True after an upgrade or an import, if <see cref="Update"/> would begin a fill, or record the parts of a filled index.</summary>
-    public bool IsOutdated(ServiceState state, int format) =>
+    public bool IsOutdated(ServiceState state, GrainFormat format) =>
         _declared.Values.Any(index =>
             Open(state, index) is { } store ? LacksParts(store, format) : state.Keys($"{index.Grain.Name}/").Any()
         );
@@ -34,8 +31,10 @@ internal sealed class IndexCatalog(IEnumerable<GrainIndex> declared)
         Read(state).Prefixes.TryGetValue(index, out var prefix) ? new(state, index, prefix) : null;
 
     /// <summary>Like the overload without a version, but also null if that version must fill the index again.</summary>
-    public IndexStore? Open(ServiceState state, GrainIndex index, int format) =>
-        Open(state, index) is { } store && (format == 1 || !index.HasNullableParts || store.ListsNulls) ? store : null;
+    public IndexStore? Open(ServiceState state, GrainIndex index, GrainFormat format) =>
+        Open(state, index) is { } store && (!format.RecordsIndexParts || !index.HasNullableParts || store.ListsNulls)
+            ? store
+            : null;
 
     /// <summary>Opens the stored index that has the name of an index, whatever its definition; null if there is none.</summary>
     public (IndexStore Store, bool HasOtherCode)? FindByName(ServiceState state, GrainIndex index) =>
@@ -56,7 +55,7 @@ internal sealed class IndexCatalog(IEnumerable<GrainIndex> declared)
     /// <summary>Deletes the indexes that the classes no longer have, and begins the new ones. No grain runs.</summary>
     public void Update(ServiceState state, GrainOperation operation)
     {
-        var format = operation.Context.FormatVersion;
+        var format = GrainFormat.Of(operation.Context);
         var stored = Read(state);
         var kept = stored.Prefixes.Where(entry => Open(state, entry.Key, format) is not null).ToDictionary();
         if (kept.Count != _declared.Count || kept.Count != stored.Entries.Length)
@@ -64,14 +63,14 @@ internal sealed class IndexCatalog(IEnumerable<GrainIndex> declared)
             foreach (var removed in stored.Entries.Where(entry => !kept.ContainsValue(entry.Rows)))
                 Drop(state, removed, operation);
 
-            List<Entry> entries = [];
+            List<IndexEntry> entries = [];
             foreach (var (definition, index) in _declared)
                 entries.Add(new(definition, kept.GetValueOrDefault(index) ?? Begin(state, index, operation)));
 
             if (entries is [])
-                state.Delete(Key);
+                state.Delete(IndexRows.CatalogKey);
             else
-                state.Put(Key, entries.ToArray());
+                state.Put(IndexRows.CatalogKey, entries.ToArray());
         }
 
         foreach (
@@ -80,25 +79,19 @@ internal sealed class IndexCatalog(IEnumerable<GrainIndex> declared)
             store.SaveParts();
     }
 
-    private static bool LacksParts(IndexStore store, int format) =>
-        format > 1 && !store.Index.Parts.Matches(store.Parts);
+    private static bool LacksParts(IndexStore store, GrainFormat format) =>
+        format.RecordsIndexParts && !store.Index.Parts.Matches(store.Parts);
 
     /// <returns>A prefix that no earlier index has had, because the rows of such an index may still be hidden.</returns>
     private static string Begin(ServiceState state, GrainIndex index, GrainOperation operation)
     {
-        var prefix = string.Create(CultureInfo.InvariantCulture, $"{Prefix}{state.Revision + 1}/");
+        var prefix = string.Create(CultureInfo.InvariantCulture, $"{IndexRows.Prefix}{state.Revision + 1}/");
         new IndexStore(state, index, prefix).Save(IndexStore.InitialStatus(state, index));
         if (state.Keys($"{index.Grain.Name}/", isDescending: true).FirstOrDefault() is { } last)
         {
+            var now = operation.Context.Timestamp.Microseconds;
             new WorkStore(state).Add(
-                new IndexFill(
-                    index.Grain.Name,
-                    Key: "",
-                    index.Name,
-                    operation.Context.Timestamp.Microseconds,
-                    prefix,
-                    last
-                )
+                new IndexFill(index.Grain.Name, Key: "", index.Name, now) { Prefix = prefix, Last = last }
             );
             operation.Effects |= OperationEffects.Scheduled;
         }
@@ -106,20 +99,20 @@ internal sealed class IndexCatalog(IEnumerable<GrainIndex> declared)
         return prefix;
     }
 
-    private static void Drop(ServiceState state, Entry index, GrainOperation operation)
+    private static void Drop(ServiceState state, IndexEntry index, GrainOperation operation)
     {
         state.DeletePrefix(index.Rows);
         var (grain, name) = GrainIndex.NamesIn(index.Definition);
         if (state.Keys(GrainMetadata.KeyOf(new(grain, "")), isDescending: true).FirstOrDefault() is not { } last)
             return;
         var now = operation.Context.Timestamp.Microseconds;
-        new WorkStore(state).Add(new IndexDrop(grain, Key: "", name, now, index.Rows, last));
+        new WorkStore(state).Add(new IndexDrop(grain, Key: "", name, now) { Prefix = index.Rows, Last = last });
         operation.Effects |= OperationEffects.Scheduled;
     }
 
     private Decoded Read(ServiceState state)
     {
-        var row = state.FindBytes(Key).GetValueOrDefault();
+        var row = state.FindBytes(IndexRows.CatalogKey).GetValueOrDefault();
         var last = _last;
         return row.Span.SequenceEqual(last.Row) ? last : _last = Decode(row);
     }
@@ -127,7 +120,7 @@ internal sealed class IndexCatalog(IEnumerable<GrainIndex> declared)
     /// <remarks>The charge of a call must not depend on whether the result was cached.</remarks>
     private Decoded Decode(ReadOnlyMemory<byte> row)
     {
-        var entries = row.IsEmpty ? [] : GrainMeter.Paused(() => StoredRecords.Decode<Entry[]>(row));
+        var entries = row.IsEmpty ? [] : GrainMeter.Paused(() => Formats.ArrayOf<IndexEntry>().Decode(row));
         var kept = entries.Where(entry => _declared.ContainsKey(entry.Definition));
         return new(
             row.ToArray(),
@@ -136,8 +129,17 @@ internal sealed class IndexCatalog(IEnumerable<GrainIndex> declared)
         );
     }
 
-    /// <param name="Rows">The prefix of the index's rows.</param>
-    private sealed record Entry(string Definition, string Rows);
+    private sealed record Decoded(byte[] Row, IndexEntry[] Entries, Dictionary<GrainIndex, string> Prefixes);
+}
 
-    private sealed record Decoded(byte[] Row, Entry[] Entries, Dictionary<GrainIndex, string> Prefixes);
+/// <summary>Gives the classes of a silo one catalog.</summary>
+internal static class IndexCatalogs
+{
+    private static readonly ConditionalWeakTable<GrainClasses, IndexCatalog> Catalogs = [];
+
+    extension(GrainClasses classes)
+    {
+        public IndexCatalog Indexes =>
+            Catalogs.GetValue(classes, static classes => new(classes.All.SelectMany(static grain => grain.Indexes)));
+    }
 }

@@ -1,12 +1,9 @@
 using System.Runtime.InteropServices;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Maintains and queries the indexes of grains (docs/internals/features.md#indexes).</summary>
-internal sealed class IndexFeature : CallFeature
+internal sealed class IndexFeature : CheckedFeature
 {
     private const int MaxSampled = 1000;
 
@@ -15,19 +12,17 @@ internal sealed class IndexFeature : CallFeature
     /// <summary>What the lines of an import say of their indexes. The new cluster keeps none of it.</summary>
     private ServiceState Exported => field ??= new(new OrderedStore());
 
-    public override RowKind[] Rows =>
-        [new(IndexCatalog.Key, OnImport.Rebuild), new(IndexCatalog.Prefix, OnImport.Rebuild)];
-
-    public override BatchFeature ForBatches(BatchContext context) =>
-        new IndexBacklog(context.State, context.Classes.Indexes);
-
-    public override bool IsOutdated(ServiceState state, GrainClasses classes, RemovalConsent removals, int format) =>
-        classes.Indexes.IsOutdated(state, format);
+    public override bool IsOutdated(
+        ServiceState state,
+        GrainClasses classes,
+        RemovalConsent removals,
+        GrainFormat format
+    ) => classes.Indexes.IsOutdated(state, format);
 
     public override void Reconcile(RunningCall call) => call.Classes.Indexes.Update(call.State, call.Ordered!);
 
     /// <remarks>What a getter changes in memory is never stored.</remarks>
-    /// <inheritdoc cref="GrainIndex.TermOf" path="/exception"/>
+    /// <inheritdoc cref="GrainActivation.RunGetter" path="/exception"/>
     public override void OnSaved(GrainActivation grain, Invocation call)
     {
         if (grain.Migration is not null)
@@ -38,26 +33,26 @@ internal sealed class IndexFeature : CallFeature
         {
             var store = transaction.Classes.Indexes.Open(transaction.State, index); // null only in a read, which stores nothing
             var listsNulls = store?.ListsNulls == true;
-            var term = grain.Record.Members is [] ? null : index.TermOf(grain, listsNulls);
+            var term = grain.Record.Members is [] ? null : GetterProbe.TermOf(index, grain, listsNulls);
             if (transaction.EnvironmentDefaults != defaults) // a getter has loaded a default that was not stored
             {
-                var probe = new GetterProbe(transaction.Classes, transaction.State);
+                var probe = new GetterProbe(transaction);
                 term = probe.TermOf(index, grain.Path.Key, listsNulls);
                 GrainMeter.Charge(probe.Steps);
             }
 
             if (
                 store?.Set(grain.Path.Key, term) == true
-                && transaction is { FormatVersion: > 1, Call.Ordered: { } ordered }
+                && transaction is { Format.WakesOnRepair: true, Call.Ordered: { } ordered }
             )
-                new HeldWork(transaction.State).Wake(ordered);
+                ordered.Effects |= new HeldWork(transaction.State).Wake();
         }
     }
 
     public override void OnMigrationFailed(GrainTransaction transaction, GrainClass grain, string key)
     {
         foreach (var index in grain.Indexes)
-            transaction.Classes.Indexes.Open(transaction.State, index)!.Set(key, IndexStore.Failed);
+            transaction.Classes.Indexes.Open(transaction.State, index)!.Set(key, IndexRows.Failed);
     }
 
     public override byte[]? TryAnswer(BuiltInCall call) =>
@@ -83,12 +78,12 @@ internal sealed class IndexFeature : CallFeature
         {
             check.Work.AddRange(
                 from index in grain.Indexes
-                where check.Classes.Indexes.Open(check.State, index, check.FormatVersion) is null
+                where check.Classes.Indexes.Open(check.State, index, check.Format) is null
                 let count = check.State.Keys($"{grain.Name}/").LongCount()
                 where count > 0
                 select $"The replicas fill the index {index} with {Removal.DescribeCount(count, "grain")}. Until then, its queries fail."
             );
-            var indexes = new IndexCheck(check.Classes, check.State, earlier: check.State, check.FormatVersion);
+            var indexes = new IndexCheck(check.Classes, check.State, earlier: check.State, check.Format);
             if (
                 !check.Losses.ContainsKey(grain.Name)
                 && grain.Indexes.Select(indexes.FindProblem).OfType<string>().FirstOrDefault() is { } loss
@@ -101,7 +96,7 @@ internal sealed class IndexFeature : CallFeature
     public override bool TryImport(GrainImport import, RowKind kind, string key, ReadOnlyMemory<byte> value)
     {
         if (
-            (kind.Prefix is IndexCatalog.Key or IndexCatalog.Prefix && IndexStore.IsForCheck(key))
+            (kind.Prefix is IndexRows.CatalogKey or IndexRows.Prefix && IndexRows.IsForCheck(key))
             || (kind.Prefix == GrainMetadata.Prefix && IsSampled(key))
         )
             Exported.PutBytes(key, value.Span);
@@ -112,7 +107,7 @@ internal sealed class IndexFeature : CallFeature
     /// <exception cref="InvalidDataException">An index would not answer its queries.</exception>
     public override void EndChecking(GrainImport import)
     {
-        var check = new IndexCheck(import.Classes, import.State, Exported, import.FormatVersion);
+        var check = new IndexCheck(import.Classes, import.State, Exported, import.Format);
         var problems = import.Classes.All.SelectMany(static grain => grain.Indexes).Select(check.FindProblem);
         string? problem;
         try
@@ -122,7 +117,7 @@ internal sealed class IndexFeature : CallFeature
         catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
         {
             throw new InvalidDataException(
-                $"A line of an index is malformed. Delete the lines of {IndexCatalog.Key} and {IndexCatalog.Prefix}.",
+                $"A line of an index is malformed. Delete the lines of {IndexRows.CatalogKey} and {IndexRows.Prefix}.",
                 failure
             );
         }

@@ -1,6 +1,4 @@
 using System.Globalization;
-using OrleansPbft.Client;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -27,7 +25,7 @@ internal sealed class IndexQuery(GrainTransaction transaction, GrainClass grain,
         var bounds = index.Layout.Resolve(range, transaction.Reader, listsNulls).After(after);
         var unindexed = RequireReady(index).Unindexed;
         if (!allowsIncomplete)
-            new HeldWork(transaction.State).RequireTurn(transaction, UnindexedOf(index));
+            new WorkHolder(transaction.State).RequireTurn(transaction, UnindexedOf(index));
         var savepoint = transaction.State.Save();
         try
         {
@@ -59,14 +57,14 @@ internal sealed class IndexQuery(GrainTransaction transaction, GrainClass grain,
     private static string? CurrentTermOf(GrainActivation running, GrainIndex index, bool listsNulls)
     {
         string? term = null;
-        if (running.WouldExist && !running.TryRead(() => term = index.TermOf(running, listsNulls)))
+        if (running.WouldExist && !running.TryRead(() => term = GetterProbe.TermOf(index, running, listsNulls)))
             GrainMeter.Refuse($"The getter of the index {index} changes its grain. Let it only compute a value.");
         return term;
     }
 
     /// <returns>Null in a read before the first outcome of this version.</returns>
     private IndexStore? Open(GrainIndex index) =>
-        transaction.Classes.Indexes.Open(transaction.State, index, transaction.FormatVersion);
+        transaction.Classes.Indexes.Open(transaction.State, index, transaction.Format);
 
     /// <remarks>A migration may change any indexed value, so the index is as incomplete as during a fill.</remarks>
     private IndexStatus StatusOf(GrainIndex index)

@@ -1,20 +1,16 @@
-using OrleansPbft.Client;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Begins the <see cref="MigrationScan"/> after an upgrade, and reports its progress.</summary>
-internal sealed class MigrationFeature : CallFeature
+internal sealed class MigrationFeature : CheckedFeature
 {
     private const int MaxListedFailures = 20;
 
-    public override RowKind[] Rows =>
-        [new(MigrationStore.ProgressPrefix, OnImport.Rebuild), new(MigrationStore.FailurePrefix, OnImport.Rebuild)];
-
-    public override BatchFeature ForBatches(BatchContext context) => new MigrationBacklog(context.State);
-
-    public override bool IsOutdated(ServiceState state, GrainClasses classes, RemovalConsent removals, int format) =>
-        classes.All.Any(grain => new MigrationStore(state, grain).NeedsScan);
+    public override bool IsOutdated(
+        ServiceState state,
+        GrainClasses classes,
+        RemovalConsent removals,
+        GrainFormat format
+    ) => classes.All.Any(grain => new MigrationStore(state, grain).NeedsScan);
 
     public override void Reconcile(RunningCall call) => MigrationStore.Update(call.State, call.Classes, call.Ordered!);
 
@@ -88,7 +84,7 @@ internal sealed class MigrationFeature : CallFeature
             progress.Failed,
             [
                 .. from key in keys.Keys
-                let failure = state.Get<MigrationFailure>(progress.Failures + key)
+                let failure = state.Get(MigrationFailure.Format, progress.Failures + key)
                 select new FailedMigration(key, failure.Migration, showsErrors ? failure.Error : null),
             ],
             keys.Next

@@ -1,15 +1,11 @@
 using System.Globalization;
 using System.Runtime.CompilerServices;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>How far the grains of one class are migrated and purged. A class that needs neither has no rows.</summary>
+/// <summary>Fits the <see cref="MigrationRows"/> of a class to its current migrations and retirements.</summary>
 internal sealed class MigrationStore(ServiceState state, GrainClass grain)
 {
-    public const string ProgressPrefix = "~migrations/";
-    public const string FailurePrefix = "~migration/";
-
     private static readonly ConditionalWeakTable<GrainClass, MigrationTarget> Targets = [];
 
     public GrainClass Class => grain;
@@ -27,7 +23,9 @@ internal sealed class MigrationStore(ServiceState state, GrainClass grain)
 
     private bool IsOutdated => IsNeeded && Stored?.Target != Target;
 
-    private MigrationProgress? Stored => state.Get<MigrationProgress>(ProgressPrefix + grain.Name);
+    private MigrationRows Rows => new(state, grain.Name);
+
+    private MigrationProgress? Stored => Rows.Progress;
 
     private MigrationTarget Target => Targets.GetValue(grain, Describe);
 
@@ -39,38 +37,26 @@ internal sealed class MigrationStore(ServiceState state, GrainClass grain)
             .. classes.All.Select(grain => new MigrationStore(state, grain)).Where(static store => store.IsNeeded),
         ];
         foreach (
-            var name in state.Keys(ProgressPrefix).Except(needed.Select(static store => store.Class.Name)).ToArray()
+            var name in state
+                .Keys(MigrationRows.ProgressPrefix)
+                .Except(needed.Select(static store => store.Class.Name))
+                .ToArray()
         )
-        {
-            if (state.Get<MigrationProgress>(ProgressPrefix + name) is { Failed: > 0 } gone)
-                state.DeletePrefix(gone.Failures);
-            state.Delete(ProgressPrefix + name);
-        }
-
+            new MigrationRows(state, name).Delete();
         foreach (var store in needed.Where(static store => store.IsOutdated))
             store.Begin(operation);
     }
 
-    public void Save(MigrationProgress progress) => state.Put(ProgressPrefix + grain.Name, progress);
+    public void Save(MigrationProgress progress) => Rows.Save(progress);
 
     /// <summary>Finds why the scan has last failed for a grain; null if it has not.</summary>
-    public MigrationFailure? FindFailure(string key) =>
-        IsNeeded && Stored is { Failed: > 0 } progress ? state.Get<MigrationFailure>(progress.Failures + key) : null;
+    public MigrationFailure? FindFailure(string key) => IsNeeded ? Rows.FindFailure(key) : null;
 
     /// <summary>Records a grain's failure, or with null that it has succeeded since.</summary>
     public void SetFailure(RunningCall call, string key, MigrationFailure? failure)
     {
         var earlier = FindFailure(key);
-        if (earlier == failure)
-            return;
-        var progress = Stored!;
-        if (failure is null)
-            state.Delete(progress.Failures + key);
-        else
-            state.Put(progress.Failures + key, failure);
-        progress = progress with { Failed = progress.Failed + (earlier is null ? 1 : 0) - (failure is null ? 1 : 0) };
-        Save(progress);
-        if (progress.Failed == 0)
+        if (earlier != failure && Rows.ReplaceFailure(key, earlier, failure) == 0)
             Invalidate(call);
     }
 
@@ -100,7 +86,7 @@ internal sealed class MigrationStore(ServiceState state, GrainClass grain)
     {
         if (stored?.Target == Target)
             return stored;
-        var fresh = string.Create(CultureInfo.InvariantCulture, $"{FailurePrefix}{state.Revision + 1}/");
+        var fresh = string.Create(CultureInfo.InvariantCulture, $"{MigrationRows.FailurePrefix}{state.Revision + 1}/");
         // Only the code has changed, so only the failures are worth another attempt.
         if (stored is not null && stored.Target with { Code = Target.Code } == Target)
             return stored with
@@ -129,29 +115,9 @@ internal sealed class MigrationStore(ServiceState state, GrainClass grain)
             return;
         var last = state.Keys($"{grain.Name}/", isDescending: true).FirstOrDefault("");
         var now = operation.Context.Timestamp.Microseconds;
-        new WorkStore(state).Add(new MigrationScan(grain.Name, Key: "", MigrationScan.Kind, now, progress.Scan, last));
+        new WorkStore(state).Add(
+            new MigrationScan(grain.Name, Key: "", MigrationScan.Kind, now) { Prefix = progress.Scan, Last = last }
+        );
         operation.Effects |= OperationEffects.Scheduled;
     }
 }
-
-/// <summary>The migrations and retirements that a class requires of its stored grains.</summary>
-/// <param name="Retirements">A digest of <see cref="GrainClass.Retirements"/>.</param>
-/// <param name="Code">A digest of the code of the migrations.</param>
-internal sealed record MigrationTarget(int Version, string Retirements, string Code);
-
-/// <param name="Scan">The <see cref="GrainScan.Prefix"/> of the current scan.</param>
-/// <param name="Failures">The prefix of the rows of failed grains. No class has had it, because deleted rows may still be hidden.</param>
-/// <param name="IsScanning">True until the scan has visited each grain. Its later passes visit only the failed ones.</param>
-/// <param name="IsMigrating">True until each grain is migrated or has failed in the second pass too. False for a scan that only purges.</param>
-internal sealed record MigrationProgress(
-    MigrationTarget Target,
-    string Scan,
-    string Failures,
-    bool IsScanning,
-    bool IsMigrating,
-    long Scanned,
-    long Failed
-);
-
-/// <param name="Migration">The migration's number; 0 if the purge has failed.</param>
-internal sealed record MigrationFailure(int Migration, string Error);

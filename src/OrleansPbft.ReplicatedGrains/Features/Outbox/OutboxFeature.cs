@@ -1,25 +1,13 @@
-using OrleansPbft.Client;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Accepts the answers of members to the requests of the <see cref="GrainOutbox"/>.</summary>
-internal sealed class OutboxFeature : CallFeature
+internal sealed class OutboxFeature : CheckedFeature
 {
     private readonly Dictionary<(GrainClass Grain, string Name), Type?> _requestTypes = [];
 
-    public override RowKind[] Rows =>
-        [
-            new(OutboxStore.ById, OnImport.Refuse, Recovery: OnRecovery.Report),
-            new(OutboxStore.ByMember, OnImport.Rebuild),
-            new(OutboxStore.Counts, OnImport.Rebuild),
-        ];
-
-    public override BatchFeature ForBatches(BatchContext context) => new OutboxBacklog(context.State, context.Observer);
-
     public static void ReadAnswers(StoredStateCheck check, GrainClass grain, string callback, StoredAnswer[] answers)
     {
-        var codec = OutboxStore.CallbackOf(grain, callback).Answer;
+        var codec = OutboxAnswers.CallbackOf(grain, callback).Answer;
         foreach (var answer in answers.Where(static answer => answer.Error is null))
         {
             if (answer.Read(check.Reader, codec).Answer.Error is { } error)
@@ -36,7 +24,7 @@ internal sealed class OutboxFeature : CallFeature
                     ?.Waiting.Contains(call.Required<string>(1)) == true
             ),
             nameof(GrainCall.Answer) when call.MayWrite => ServiceJson.Encode(
-                new OutboxStore(call.Transaction.State).Answer(
+                OutboxAnswers.Accept(
                     call.Transaction,
                     call.Argument<Guid>(0),
                     call.Required<MemberAnswer>(1),

@@ -107,7 +107,7 @@ internal sealed record OutboxHandler(
             }
             catch (OutboxRefusedException refusal)
             {
-                return new(context.Member, OutboxStatus.Refused, GrainFailure.Shorten(refusal.Message));
+                return new(context.Member, OutboxStatus.Refused, FailureText.Shorten(refusal.Message));
             }
         });
 
@@ -123,7 +123,7 @@ internal sealed record OutboxHandler(
         }
         catch (Exception failure) // enumerating the application's collections can throw anything
         {
-            return new(member, OutboxStatus.AnswerUnusable, GrainFailure.Shorten(failure.Message));
+            return new(member, OutboxStatus.AnswerUnusable, FailureText.Shorten(failure.Message));
         }
     }
 }

@@ -24,7 +24,7 @@ internal static class GrainOrigin
         var bytes = 0;
         foreach (var stored in history.ReadNewestFirst())
         {
-            var entry = call.State.Decode<StoredEntry>(stored);
+            var entry = call.State.Decode(StoredEntry.Format, stored);
             call.Steps += GrainPrices.StepsPerLookup + stored.Length;
             if ((bytes += stored.Length) > MaxBytes || MayHaveEnded(grain, entry))
                 break;

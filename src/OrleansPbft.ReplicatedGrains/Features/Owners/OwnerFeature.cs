@@ -1,20 +1,15 @@
-using OrleansPbft.Services;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Keeps the <see cref="OwnerStore"/> equal to what the <see cref="ReplicatedGrain.Owners"/> of the grains return.</summary>
-internal sealed class OwnerFeature : CallFeature
+internal sealed class OwnerFeature : CheckedFeature
 {
-    public override RowKind[] Rows =>
-        [
-            new(OwnerStore.Prefix, OnImport.Copy) { IsByType = true },
-            new(OwnerStore.PeriodsKey, OnImport.Copy),
-            new(OwnerStore.GettersKey, OnImport.Rebuild) { FormatVersion = 2 },
-            new(FormerOwners.Prefix, OnImport.Copy) { IsByType = true, FormatVersion = 2 },
-        ];
-
-    public override bool IsOutdated(ServiceState state, GrainClasses classes, RemovalConsent removals, int format) =>
-        format > 1
+    public override bool IsOutdated(
+        ServiceState state,
+        GrainClasses classes,
+        RemovalConsent removals,
+        GrainFormat format
+    ) =>
+        format.TracksOwners
         && classes.All.Any(grain =>
             grain.NamesOwners
             && new OwnerStore(state, classes, format).FindGetter(grain) is null
@@ -23,15 +18,15 @@ internal sealed class OwnerFeature : CallFeature
 
     public override void Reconcile(RunningCall call)
     {
-        var store = new OwnerStore(call.State, call.Classes, call.FormatVersion);
+        var store = new OwnerStore(call.State, call.Classes, call.Format);
         store.FollowClasses();
-        if (call.FormatVersion == 1)
+        if (!call.Format.TracksOwners)
             return;
         OwnersGetter[] getters =
         [
             .. from grain in call.Classes.All
             where grain.NamesOwners
-            select store.FindGetter(grain) ?? OwnerFill.Begin(call, grain),
+            select store.FindGetter(grain) ?? OwnerScan.Begin(call, grain),
         ];
         if (!getters.SequenceEqual(store.Getters))
             store.Getters = getters;
@@ -41,7 +36,9 @@ internal sealed class OwnerFeature : CallFeature
     public override void OnLoaded(GrainActivation grain)
     {
         var transaction = grain.Transaction;
-        if (!grain.Class.NamesOwners || transaction.Call is not { FormatVersion: > 1, Ordered: { } ordered } call)
+        if (
+            !grain.Class.NamesOwners || transaction.Call is not { Format.TracksOwners: true, Ordered: { } ordered } call
+        )
             return;
         if (!grain.Exists)
         {
@@ -49,8 +46,8 @@ internal sealed class OwnerFeature : CallFeature
         }
         else if (transaction.Owners.FindGetter(grain.Class) is { IsFilling: true } getter)
         {
-            var probe = new GetterProbe(call.Classes, call.State);
-            OwnerFill.Visit(transaction, probe, getter, grain.Class, grain.Path.Key);
+            var probe = new GetterProbe(transaction);
+            OwnerScan.Visit(transaction, probe, getter, grain.Class, grain.Path.Key);
             GrainMeter.Charge(probe.Failure is null ? probe.Steps : GrainPrices.StepsPerFailure); // the call may be the repair
             call.Steps += probe.Failure is null ? 0 : probe.Steps;
         }
@@ -64,14 +61,14 @@ internal sealed class OwnerFeature : CallFeature
 
     public override void FindLosses(StoredStateCheck check)
     {
-        foreach (var grain in check.Classes.All.Where(grain => grain.NamesOwners && check.FormatVersion > 1))
+        foreach (var grain in check.Classes.All.Where(grain => grain.NamesOwners && check.Format.TracksOwners))
         {
-            var store = new OwnerStore(check.State, check.Classes, check.FormatVersion);
+            var store = new OwnerStore(check.State, check.Classes, check.Format);
             if (store.FindGetter(grain) is null)
                 check.Work.AddRange(DescribeFill(check.State, grain));
             if (
                 !check.Losses.ContainsKey(grain.Name)
-                && FindProblem(check.Classes, check.State, store, grain) is { } loss
+                && FindProblem(check.Classes, check.State, check.Format, store, grain) is { } loss
             )
                 check.Losses.Add(grain.Name, loss);
         }
@@ -85,12 +82,12 @@ internal sealed class OwnerFeature : CallFeature
     public override string? CheckImported(StoredStateCheck check, RowKind kind, string key)
     {
         var state = check.State;
-        if (kind.Prefix is not (OwnerStore.Prefix or FormerOwners.Prefix) || !state.Contains(key))
+        if (kind.Prefix is not (OwnerRows.Prefix or FormerOwners.Prefix) || !state.Contains(key))
             return null;
         if (kind.Prefix == FormerOwners.Prefix)
         {
             if (
-                state.Get<Tenure[]>(key) is not { Length: <= FormerOwners.MaxTenures } tenures
+                state.Get(Formats.ArrayOf<Tenure>(), key) is not { Length: <= FormerOwners.MaxTenures } tenures
                 || Array.Exists(tenures, static one => one.Until is null)
             )
                 return $"it must list at most {FormerOwners.MaxTenures} tenures, each with its beginning and its end.";
@@ -102,7 +99,7 @@ internal sealed class OwnerFeature : CallFeature
         }
 
         if (
-            state.Get<StoredOwners>(key) is not { Current: not null } stored
+            state.Get(StoredOwners.Format, key) is not { Current: not null } stored
             || !OwnerList.Fits(stored.Current)
             || !OwnerList.Fits(stored.Earlier ?? [])
         )
@@ -117,11 +114,11 @@ internal sealed class OwnerFeature : CallFeature
     /// <exception cref="InvalidDataException">The getter fails for an imported grain.</exception>
     public override void EndChecking(GrainImport import)
     {
-        var store = new OwnerStore(import.State, import.Classes, import.FormatVersion);
+        var store = new OwnerStore(import.State, import.Classes, import.Format);
         store.FollowClasses();
-        foreach (var grain in import.Classes.All.Where(grain => grain.NamesOwners && import.FormatVersion > 1))
+        foreach (var grain in import.Classes.All.Where(grain => grain.NamesOwners && import.Format.TracksOwners))
         {
-            if (FindProblem(import.Classes, import.State, store, grain) is { } problem)
+            if (FindProblem(import.Classes, import.State, import.Format, store, grain) is { } problem)
                 throw new InvalidDataException(problem);
             import.Notes.AddRange(DescribeFill(import.State, grain));
         }
@@ -136,12 +133,18 @@ internal sealed class OwnerFeature : CallFeature
             : [];
 
     /// <summary>Describes a grain for which a new getter fails, or for which an unchanged getter returns other owners.</summary>
-    private static string? FindProblem(GrainClasses classes, ServiceState state, OwnerStore store, GrainClass grain)
+    private static string? FindProblem(
+        GrainClasses classes,
+        ServiceState state,
+        GrainFormat format,
+        OwnerStore store,
+        GrainClass grain
+    )
     {
         var getter = store.FindGetter(grain);
         foreach (var key in state.Keys($"{grain.Name}/"))
         {
-            var probe = new GetterProbe(classes, state);
+            var probe = new GetterProbe(classes, state, format);
             var isRead = probe.TryRead(grain, key, OwnerList.Read, out var owners);
             if (getter is null && probe.Failure is var (_, reason) && !store.WasWithoutOwners(grain, key))
                 return $"{grain.Name}/{key}: its owners cannot be computed, so none of them could read it. {reason.Message} Correct the getter, or give the grain a value in a [Migration].";

@@ -1,5 +1,3 @@
-using OrleansPbft.Services;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Runs the getter of <see cref="ReplicatedGrain.Owners"/>, and enforces its limits.</summary>

@@ -1,6 +1,3 @@
-using OrleansPbft.Client;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
@@ -10,16 +7,9 @@ namespace OrleansPbft.ReplicatedGrains;
 /// The first call that stores a kind of value adds it to the schema, because the classes of events are in no signature.
 /// Only calls to a class evaluate its defaults, because that runs the application's constructors.
 /// </remarks>
-internal sealed class SchemaFeature : CallFeature
+internal sealed class SchemaFeature : CheckedFeature
 {
     private readonly HashSet<SchemaUse> _recorded = []; // what the stored schemas are known to cover
-
-    public override RowKind[] Rows =>
-        [
-            new(SchemaStore.Prefix, OnImport.Merge) { IsByType = true },
-            new(SchemaStore.ChangesPrefix, OnImport.Rebuild) { IsByType = true },
-            new(RemovalTimes.Key, OnImport.Merge) { FormatVersion = 2 },
-        ];
 
     /// <remarks>The check of an upgrade leaves each call a quarter of its outcome, of which this takes at most half.</remarks>
     public override void Reconcile(RunningCall call)
@@ -31,7 +21,7 @@ internal sealed class SchemaFeature : CallFeature
     /// <summary>Deletes nothing. It records the removal, so that no later type of this name exposes the calls in the ledger.</summary>
     public override bool TryDeleteOneOf(RunningCall call, string type)
     {
-        if (call.FormatVersion > 1)
+        if (call.Format.RecordsRemovals)
             new RemovalTimes(call.State).Add(type, call.Ordered!.Context);
         return false;
     }
@@ -80,12 +70,15 @@ internal sealed class SchemaFeature : CallFeature
     public override bool TryImport(GrainImport import, RowKind kind, string key, ReadOnlyMemory<byte> value)
     {
         if (kind.Prefix == RemovalTimes.Key)
-            new RemovalTimes(import.State).Import(value);
+            new RemovalTimes(import.State).Import(GrainImport.Read<RemovalTime?[]>(value));
         else if (kind.Prefix == SchemaStore.Prefix)
             new SchemaStore(import.State, import.Classes).Import(key, value);
         return kind.Prefix is RemovalTimes.Key or SchemaStore.Prefix;
     }
 
     public override void EndChecking(GrainImport import) =>
-        new SchemaStore(import.State, import.Classes).RecordImported(import.Missing, import.FormatVersion);
+        new SchemaStore(import.State, import.Classes).RecordImported(import.Missing, import.Format);
+
+    public override SchemaLine? FindRetired(RunningCall call, GrainClass grain, Type owner, string key) =>
+        new SchemaStore(call.State, call.Classes).FindRetired(grain, owner, key);
 }

@@ -1,8 +1,6 @@
 using System.Collections.Concurrent;
 using System.Reflection;
 using System.Runtime.CompilerServices;
-using OrleansPbft.Client;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 

@@ -10,7 +10,7 @@ internal abstract class AsyncStream<T>(StreamPath path) : IAsyncStream<T>
 
     public StreamId StreamId => path.Id;
 
-    public string ProviderName => StreamPath.ProviderName;
+    public string ProviderName => OrleansStreams.ProviderName;
 
     public abstract bool IsRewindable { get; }
 

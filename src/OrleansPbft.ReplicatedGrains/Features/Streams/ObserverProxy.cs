@@ -1,68 +1,7 @@
 using System.Reflection;
-using System.Runtime.CompilerServices;
 using System.Text.Json;
-using System.Text.RegularExpressions;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
-
-/// <summary>A grain's call of a grain observer, as stored in the event log that the observer's client reads.</summary>
-/// <param name="Observer">The <see cref="ObserverProxy.Id"/>.</param>
-/// <param name="Interface">The full name of the interface that has the method, a comma, and the name of its assembly.</param>
-/// <param name="Names">The parameter of each argument. The observer may have another version of the method.</param>
-internal sealed partial record ObserverCall(string Observer, string Interface, Payload[] Args, string[] Names)
-{
-    /// <summary>The name of the log of all such calls. The key of each event is the id of the observer's client.</summary>
-    public const string Log = "~observers";
-
-    private static readonly ConditionalWeakTable<GrainClass, string[]> Retired = [];
-
-    /// <summary>Leaves out the versions of assemblies, which may differ between replicas with the same code.</summary>
-    public static string NameOf(Type contract) => Versions().Replace(contract.AssemblyQualifiedName!, "");
-
-    /// <summary>Lists the members that a class has retired from the arguments of its observers; null if there are none.</summary>
-    public static string[]? FindRetiredMembers(GrainClass sender) => Retired.GetValue(sender, static sender => [
-                .. (
-                    from part in sender.Values
-                    where part.Codec.Type.IsAssignableTo(typeof(IGrainObserver))
-                    from contract in part.Codec.Type.GetInterfaces().Append(part.Codec.Type)
-                    from method in contract.GetMethods()
-                    from parameter in method.GetParameters()
-                    from name in RetiredMembers.NamesIn(sender.Codecs.Of(parameter.ParameterType))
-                    select name
-                )
-                    .Distinct()
-                    .Order(StringComparer.Ordinal),
-            ]) is [_, ..] names ? names : null;
-
-    /// <exception cref="PbftResultUnreadableException">None of the interfaces has the called method.</exception>
-    public GrainMethod FindMethod(Type[] interfaces, string name) =>
-        interfaces
-            .Where(contract => NameOf(contract) == Interface)
-            .SelectMany(static contract => contract.GetMethods())
-            .Select(GrainMethod.Of)
-            .FirstOrDefault(method => method.Name == name || method.Signature == name)
-        ?? throw Unreadable(name, new MissingMethodException($"{Interface} has no such method."));
-
-    /// <exception cref="PbftResultUnreadableException">The arguments do not fit the method.</exception>
-    public object?[] ReadArguments(GrainMethod method, ValueReader reader)
-    {
-        try
-        {
-            return method.ReadArguments(Args, reader, Names);
-        }
-        catch (Exception failure) // reading may run the application's code, such as GetHashCode
-        {
-            throw Unreadable(method.Name, failure);
-        }
-    }
-
-    private static PbftResultUnreadableException Unreadable(string method, Exception cause) =>
-        PbftResultUnreadableException.Of($"The call that notified an observer with {method}", cause);
-
-    [GeneratedRegex(@", (Version|Culture|PublicKeyToken)=[^,\]]*")]
-    private static partial Regex Versions();
-}
 
 /// <summary>
 /// A reference to a client's grain observer. When a grain calls the reference, the call is stored as an event that the
@@ -101,8 +40,8 @@ internal class ObserverProxy : DispatchProxy
     {
         var (method, type) = (GrainMethod.Of(targetMethod!), targetMethod!.DeclaringType!);
         var arguments = method.StoreArguments(args, GrainTransaction.Running.Transaction.Reader);
-        var call = StoredRecords.Encode(
-            new ObserverCall(Id, ObserverCall.NameOf(type), arguments, method.ParameterNames)
+        var call = ObserverCall.Format.Encode(
+            new ObserverCall(Id, ObserverCalls.NameOf(type), arguments, method.ParameterNames)
         );
         try
         {
@@ -119,7 +58,7 @@ internal class ObserverProxy : DispatchProxy
             ObserverCall.Log,
             new(default, default, $"{Owner}", method.Name, new(call))
             {
-                Sender = grain.Transaction.FormatVersion > 1 ? $"{grain.Path}" : null,
+                Sender = grain.Transaction.Format.MarksErasures ? $"{grain.Path}" : null,
             }
         );
         return method.ReturnType.ToCaller(Task.FromResult<object?>(null));

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Streams;
-using OrleansPbft.Client;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -9,11 +8,11 @@ internal sealed class ReplicatedStreamProvider : IStreamProvider, IKeyedServiceP
 {
     public static ReplicatedStreamProvider Services { get; } = new();
 
-    public string Name => StreamPath.ProviderName;
+    public string Name => OrleansStreams.ProviderName;
 
     public bool IsRewindable => false;
 
-    public IAsyncStream<T> GetStream<T>(StreamId streamId) => new ReplicatedStream<T>(StreamPath.Of(streamId));
+    public IAsyncStream<T> GetStream<T>(StreamId streamId) => new ReplicatedStream<T>(OrleansStreams.PathOf(streamId));
 
     public object? GetService(Type serviceType) => null;
 
@@ -58,7 +57,7 @@ internal sealed class ReplicatedStream<T>(StreamPath path) : AsyncStream<T>(path
         {
             Publisher = grain.Path.Name,
             Class = KnownTypes.NameOf(typeof(T)),
-            Sender = transaction.FormatVersion > 1 && grain.Path.Key != Path.Key ? $"{grain.Path}" : null,
+            Sender = transaction.Format.MarksErasures && grain.Path.Key != Path.Key ? $"{grain.Path}" : null,
         };
         EventFeature.RequireNotRetired(grain.Class, stored);
         transaction.UseSchema(grain.Class, MessageSlot.OfEvent(typeof(T)));
@@ -155,14 +154,14 @@ internal sealed class ReplicatedSubscription<T>(StreamPath path, Action<IAsyncOb
 {
     public override StreamId StreamId => path.Id;
 
-    public override string ProviderName => StreamPath.ProviderName;
+    public override string ProviderName => OrleansStreams.ProviderName;
 
     public override Guid HandleId => Subscriptions.IdOf(path, GrainTransaction.Running.Path);
 
     public override Task UnsubscribeAsync()
     {
         var grain = GrainTransaction.Running;
-        if (Subscriptions.IsImplicit(grain.Class, grain.Path, path))
+        if (Subscribers.IsImplicit(grain.Class, grain.Path, path))
             throw new OperationRejectedException(
                 $"{grain.Path} subscribes to {path} by an attribute, so it cannot unsubscribe."
             );

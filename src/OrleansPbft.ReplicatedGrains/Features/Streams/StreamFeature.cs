@@ -1,15 +1,11 @@
-using OrleansPbft.Services;
+using System.Runtime.CompilerServices;
 
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Orleans' streams and grain observers. Clients read the items and calls from logs of events.</summary>
-internal sealed class StreamFeature : CallFeature
+internal sealed class StreamFeature : CheckedFeature
 {
-    public override RowKind[] Rows =>
-        [
-            new(Subscriptions.ByGrain, OnImport.Convert) { IsByType = true },
-            new(Subscriptions.ByStream, OnImport.Rebuild),
-        ];
+    private static readonly ConditionalWeakTable<GrainClass, string[]> Retired = [];
 
     public override void OnDeleting(GrainActivation grain) =>
         new Subscriptions(grain.Transaction.State).RemoveAll(grain.Path);
@@ -30,7 +26,7 @@ internal sealed class StreamFeature : CallFeature
             (ObserverCall.Log, _) => call.Transaction.User is null
                 ? EventFeature.Answer(call, ObserverCall.Log, $"{call.Transaction.Caller}", findRetired: published =>
                     published.FindSender() is { } sender && call.Transaction.Classes.Find(sender.Name) is { } grain
-                        ? ObserverCall.FindRetiredMembers(grain)
+                        ? FindRetiredMembers(grain)
                         : null
                 )
                 : throw new UnauthorizedAccessException(
@@ -83,7 +79,7 @@ internal sealed class StreamFeature : CallFeature
                     ?.AllowsRead(
                         GrainData.Events,
                         transaction.CallerInfo,
-                        OwnerStore.Matches(key, transaction.CallerInfo)
+                        OwnerRows.Matches(key, transaction.CallerInfo)
                     ) == true
             )
             .ToArray();
@@ -91,9 +87,24 @@ internal sealed class StreamFeature : CallFeature
             return page;
         if (readable is [.., var last])
             return new(readable, last.Position, HasMore: true, IsExpired: false);
-        var token = StreamPath.TokenOf(page.Events[0].Position);
+        var token = OrleansStreams.TokenOf(page.Events[0].Position);
         throw new UnauthorizedAccessException(
             $"The next item is from {page.Events[0].Publisher}, whose events this client may not read. See [AllowRead]. To skip it, subscribe with the token ({token.SequenceNumber}, {token.EventIndex})."
         );
     }
+
+    /// <summary>Lists the members that a class has retired from the arguments of its observers; null if there are none.</summary>
+    private static string[]? FindRetiredMembers(GrainClass sender) => Retired.GetValue(sender, static sender => [
+                .. (
+                    from part in sender.Values
+                    where part.Codec.Type.IsAssignableTo(typeof(IGrainObserver))
+                    from contract in part.Codec.Type.GetInterfaces().Append(part.Codec.Type)
+                    from method in contract.GetMethods()
+                    from parameter in method.GetParameters()
+                    from name in RetiredMembers.NamesIn(sender.Codecs.Of(parameter.ParameterType))
+                    select name
+                )
+                    .Distinct()
+                    .Order(StringComparer.Ordinal),
+            ]) is [_, ..] names ? names : null;
 }

@@ -23,5 +23,5 @@ public static class StreamTokenExtensions
 
     /// <summary>Converts a position, such as <see cref="PbftEventsExpiredException.ResumeAfter"/>.</summary>
     /// <returns>The token with which a subscription receives the items after that position.</returns>
-    public static StreamSequenceToken ToStreamToken(this EventPosition position) => StreamPath.TokenOf(position);
+    public static StreamSequenceToken ToStreamToken(this EventPosition position) => OrleansStreams.TokenOf(position);
 }

@@ -18,6 +18,7 @@ public sealed class SignedCallLimitTests : IDisposable
         new GrainClasses([typeof(Memo)], new ServiceCollection().BuildServiceProvider())
     )
     {
+        Options = new() { Cluster = new(4) },
         RoleAuthority = [Relay],
     };
     private ICallRunner _runner = null!;
@@ -104,7 +105,11 @@ public sealed class SignedCallLimitTests : IDisposable
     }
 
     private TriedCall Run(byte[] operation, bool isFull = false) =>
-        _runner.Run(operation, new(Relay, new(1), new(++_position), 0, 0) { IsStateFull = isFull }, monitor: null);
+        _runner.Run(
+            operation,
+            new(Relay, new(1), new(++_position), 0, 0, FormatVersions.Newest) { IsStateFull = isFull },
+            monitor: null
+        );
 
     public sealed class RefusalException(string text) : Exception("No.")
     {

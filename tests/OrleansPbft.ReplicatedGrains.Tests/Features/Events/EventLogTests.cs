@@ -159,7 +159,8 @@ public sealed class EventLogTests
         var import = new GrainImport(
             new([], new ServiceCollection().BuildServiceProvider()),
             imported,
-            new() { Cluster = new(4) }
+            new() { Cluster = new(4) },
+            GrainFeatures.CreateChecked()
         );
         foreach (var row in _store.State.Rows)
             import.Write(row);

@@ -124,9 +124,10 @@ public sealed class HistoryStorageTests
     [InlineData(typeof(ExpiringGauge), 0)]
     public void A_silo_with_another_retention_polls_at_once(Type version, int hours)
     {
-        var clock = new ReminderClock();
+        var clock = new WorkClock();
         var service = new ReplicatedGrainService(new([version], new ServiceCollection().BuildServiceProvider()), clock)
         {
+            Options = new() { Cluster = new(4) },
             Removals = Services.RemovalConsent.All,
         };
 
@@ -223,7 +224,12 @@ public sealed class HistoryStorageTests
     public void A_full_state_accepts_a_history_entry_only_for_a_deletion(bool deletes, bool erases)
     {
         var service = Fill(typeof(Dossier), grains: 0, calls: 0);
-        var full = new OperationContext { IsStateFull = true, Sequence = new(2) };
+        var full = new OperationContext
+        {
+            FormatVersion = FormatVersions.Newest,
+            IsStateFull = true,
+            Sequence = new(2),
+        };
         service.Apply(Call(nameof(IDossier.Rename), "one"), new() { Sequence = new(1) });
 
         Assert.Throws<OperationRejectedException>(() => service.Apply(Call(nameof(IDossier.Replace), "two"), full));
@@ -242,7 +248,10 @@ public sealed class HistoryStorageTests
 
     private static ReplicatedGrainService Fill(Type grain, int grains, int calls)
     {
-        var service = new ReplicatedGrainService(new([grain], new ServiceCollection().BuildServiceProvider()));
+        var service = new ReplicatedGrainService(new([grain], new ServiceCollection().BuildServiceProvider()))
+        {
+            Options = new() { Cluster = new(4) },
+        };
         for (var i = 0; i < grains * calls; i++)
             service.Apply(Raise($"{i % grains}").Encode(), default);
         return service;

@@ -12,7 +12,14 @@ namespace OrleansPbft.ReplicatedGrains.Tests.Indexes;
 public sealed class IndexFillTests
 {
     private static readonly ValueRange Ann = ValueRange.Of("ann");
-    private static readonly OperationContext Later = new(new(1), new(2_000_000_000_000_000), new(9999), 0, 0);
+    private static readonly OperationContext Later = new(
+        new(1),
+        new(2_000_000_000_000_000),
+        new(9999),
+        0,
+        0,
+        FormatVersions.Newest
+    );
 
     [Fact]
     public async Task A_call_that_needs_a_filling_index_leaves_its_id_unsettled()
@@ -196,7 +203,7 @@ public sealed class IndexFillTests
     [Fact]
     public async Task A_fill_begins_without_a_call_and_pauses_while_the_state_is_full()
     {
-        var clock = new ReminderClock();
+        var clock = new WorkClock();
         var service = Restore<TrimmingAsset>(await StoreAsync<PlainAsset>("ann"), clock);
         Assert.Equal(new(0), clock.Next.Due);
         clock.OnPolled(null, hasRun: true); // as when the journal of the earlier version is replayed
@@ -259,7 +266,12 @@ public sealed class IndexFillTests
             .Select(ExportedEntry.Parse)
             .ToList();
         var store = new OrderedStore();
-        var import = new GrainImport(ClassesOf<HyphenAsset>(), store, new() { Cluster = new(4) });
+        var import = new GrainImport(
+            ClassesOf<HyphenAsset>(),
+            store,
+            new() { Cluster = new(4) },
+            GrainFeatures.CreateChecked()
+        );
 
         lines.ForEach(line => import.Write(line.Entry));
         import.EndWriting();
@@ -347,10 +359,10 @@ public sealed class IndexFillTests
     private static GrainClasses ClassesOf<TAsset>() =>
         new([typeof(TAsset)], new ServiceCollection().BuildServiceProvider());
 
-    private static ReplicatedGrainService Restore<TAsset>(ReplicatedGrainTester old, ReminderClock? clock)
+    private static ReplicatedGrainService Restore<TAsset>(ReplicatedGrainTester old, WorkClock? clock)
     {
         var classes = ClassesOf<TAsset>();
-        var service = new ReplicatedGrainService(classes, clock);
+        var service = new ReplicatedGrainService(classes, clock) { Options = new() { Cluster = new(4) } };
         service.Restore(new TestReplica(classes).Parse(old.ExportRows()));
         return service;
     }

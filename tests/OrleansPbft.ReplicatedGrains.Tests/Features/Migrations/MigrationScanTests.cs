@@ -11,7 +11,14 @@ namespace OrleansPbft.ReplicatedGrains.Tests.Migrations;
 /// <summary>What the scan costs, and how it gets past grains that misbehave and a state that is full.</summary>
 public sealed class MigrationScanTests
 {
-    private static readonly OperationContext Later = new(new(1), new(2_000_000_000_000_000), new(9999), 0, 0);
+    private static readonly OperationContext Later = new(
+        new(1),
+        new(2_000_000_000_000_000),
+        new(9999),
+        0,
+        0,
+        FormatVersions.Newest
+    );
     private static int _runs;
 
     [Theory]
@@ -24,7 +31,7 @@ public sealed class MigrationScanTests
         bool hasVersion
     )
     {
-        var clock = new ReminderClock();
+        var clock = new WorkClock();
         var service = Restore(await StoreAsync("Ada Lovelace"), version, clock);
         clock.OnPolled(null, hasRun: true);
         service.EndBatch();
@@ -177,10 +184,14 @@ public sealed class MigrationScanTests
     [Trusted]
     private static string CountRuns() => $"{Interlocked.Increment(ref _runs)}";
 
-    private static ReplicatedGrainService Restore(ReplicatedGrainTester old, Type version, ReminderClock? clock = null)
+    private static ReplicatedGrainService Restore(ReplicatedGrainTester old, Type version, WorkClock? clock = null)
     {
         var classes = new GrainClasses([version, typeof(Till)], new ServiceCollection().BuildServiceProvider());
-        var service = new ReplicatedGrainService(classes, clock) { Removals = Services.RemovalConsent.All };
+        var service = new ReplicatedGrainService(classes, clock)
+        {
+            Options = new() { Cluster = new(4) },
+            Removals = Services.RemovalConsent.All,
+        };
         service.Restore(new TestReplica(classes).Parse(old.Export()));
         return service;
     }

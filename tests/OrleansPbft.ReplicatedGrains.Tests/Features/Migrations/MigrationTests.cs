@@ -1,5 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 using OrleansPbft.ReplicatedGrains.Tests.Indexes;
 using OrleansPbft.Server;
 using OrleansPbft.Testing;
@@ -125,12 +126,15 @@ public sealed class MigrationTests
     public async Task The_operator_learns_of_failed_grains_and_their_errors()
     {
         var classes = new GrainClasses([typeof(Split), typeof(Till)], new ServiceCollection().BuildServiceProvider());
-        var service = new ReplicatedGrainService(classes, clock: null);
+        var service = new ReplicatedGrainService(classes, clock: null) { Options = new() { Cluster = new(4) } };
         var tester = Upgrade<Split>(await StoreAsync("Ada Lovelace", "Euclid"));
         service.Restore(new TestReplica(classes).Parse(tester.Export()));
 
         for (var sequence = 9000; sequence < 9005; sequence++)
-            service.Apply(GrainCall.Remind.Encode(), new(new(1), new(2_000_000_000_000_000), new(sequence), 0, 0));
+            service.Apply(
+                GrainCall.Remind.Encode(),
+                new(new(1), new(2_000_000_000_000_000), new(sequence), 0, 0, FormatVersions.Newest)
+            );
         service.EndBatch();
 
         var status = service.Inspect(GrainCall.GetMigrationStatus("ClubMember", after: null));

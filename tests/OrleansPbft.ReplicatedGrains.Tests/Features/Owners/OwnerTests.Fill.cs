@@ -112,7 +112,10 @@ public sealed partial class OwnerTests
     public async Task An_import_computes_the_owners_that_its_lines_lack_or_get_wrong()
     {
         await Deal.Share(Ada);
-        var (id, lines) = (_tester.Values.Get<OwnersGetter[]>(OwnerStore.GettersKey)![0].Id, _tester.ExportRows());
+        var (id, lines) = (
+            _tester.Values.Get(Formats.ArrayOf<OwnersGetter>(), OwnerRows.GettersKey)![0].Id,
+            _tester.ExportRows()
+        );
         var withoutOwners = string.Join(
             '\n',
             lines.Split('\n').Where(static line => !line.Contains("~owner", StringComparison.Ordinal))
@@ -195,7 +198,7 @@ public sealed partial class OwnerTests
             TestReplica.Export(grains.Service.State)
         );
         Assert.DoesNotContain(grains.Service.Values.Keys("~"), static key =>
-            GrainFeatures.KindOf($"~{key}")!.FormatVersion > 1
+            GrainRows.KindOf($"~{key}")!.FormatVersion > 1
         );
 
         grains = grains.UpgradeTo(first with { FormatVersion = 2 }, [], typeof(OwnedDeal));

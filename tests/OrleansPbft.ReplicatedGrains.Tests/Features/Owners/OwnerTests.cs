@@ -74,8 +74,8 @@ public sealed partial class OwnerTests
         ClientId client = new(7);
         _ = clients.Import(new(client, "north", []) { Domain = domain }, defaultDomain: null);
 
-        Assert.Equal(isOwner, OwnerStore.Matches("@north", clients.Find(client)));
-        Assert.False(OwnerStore.Matches("@", clients.Find(client)));
+        Assert.Equal(isOwner, OwnerRows.Matches("@north", clients.Find(client)));
+        Assert.False(OwnerRows.Matches("@", clients.Find(client)));
     }
 
     [Fact]
@@ -300,7 +300,7 @@ public sealed partial class OwnerTests
         }
 
         Assert.Contains(" 2 1, events 3 1 ", await PastOfAsync(Ada));
-        Assert.All(_tester.Values.Range<Tenure[]>(FormerOwners.Prefix), static row =>
+        Assert.All(_tester.Values.Range(Formats.ArrayOf<Tenure>(), FormerOwners.Prefix), static row =>
             Assert.Equal(FormerOwners.MaxTenures, row.Value.Length)
         );
     }
@@ -327,12 +327,12 @@ public sealed partial class OwnerTests
         await Deal.Share(Bob);
         await Deal.Close();
         await Deal.Share(Ada);
-        Assert.Contains(OwnerStore.Prefix, _tester.ExportRows(), StringComparison.Ordinal);
+        Assert.Contains(OwnerRows.Prefix, _tester.ExportRows(), StringComparison.Ordinal);
 
         await Deal.Close(erase);
         _tester.RunScheduledWork();
 
-        Assert.DoesNotContain(OwnerStore.Prefix, _tester.ExportRows(), StringComparison.Ordinal);
+        Assert.DoesNotContain(OwnerRows.Prefix, _tester.ExportRows(), StringComparison.Ordinal);
         Assert.DoesNotContain(FormerOwners.Prefix, _tester.ExportRows(), StringComparison.Ordinal);
     }
 
@@ -366,7 +366,7 @@ public sealed partial class OwnerTests
         Assert.Equal(All, await ReadableByAsync("d"));
         await Deal.Share(Bob);
         _tester.RunScheduledWork();
-        Assert.DoesNotContain(OwnerStore.Prefix, _tester.ExportRows(), StringComparison.Ordinal);
+        Assert.DoesNotContain(OwnerRows.Prefix, _tester.ExportRows(), StringComparison.Ordinal);
 
         UpgradeTo<OwnedDeal>();
         await AssertPendingAsync(Ada);
@@ -507,7 +507,7 @@ public sealed partial class OwnerTests
             lines
                 .Split('\n')
                 .Select(line =>
-                    line.Contains(OwnerStore.Prefix, StringComparison.Ordinal)
+                    line.Contains(OwnerRows.Prefix, StringComparison.Ordinal)
                         ? $"{line[..line.IndexOf("\"json\"", StringComparison.Ordinal)]}\"json\":{json}}}"
                         : line
                 )

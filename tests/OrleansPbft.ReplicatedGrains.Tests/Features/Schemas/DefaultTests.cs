@@ -33,7 +33,7 @@ public sealed class DefaultTests
     public void A_member_that_a_new_version_adds_keeps_its_random_default()
     {
         var classes = new GrainClasses([typeof(Ticket)], new ServiceCollection().BuildServiceProvider());
-        var service = new ReplicatedGrainService(classes);
+        var service = new ReplicatedGrainService(classes) { Options = new() { Cluster = new(4) } };
         service.Values.PutBytes(
             "Ticket/a",
             Services.StoredForm.FromJson(Encoding.UTF8.GetBytes("""{"state":{"seats":2}}"""))
@@ -45,7 +45,11 @@ public sealed class DefaultTests
 
         string Order(int n)
         {
-            var results = state.RunAlone(peek, new(new(1), new(n), new(n), 0, (ulong)n), isRead: false);
+            var results = state.RunAlone(
+                peek,
+                new(new(1), new(n), new(n), 0, (ulong)n, FormatVersions.Newest),
+                isRead: false
+            );
             var result = new TestOutcome(results).Read();
             Assert.Equal(ExecutionStatus.Done, result.Status);
             return Encoding.UTF8.GetString(result.Data.Span);

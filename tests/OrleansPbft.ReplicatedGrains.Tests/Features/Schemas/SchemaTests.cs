@@ -502,7 +502,7 @@ public sealed partial class SchemaTests : IDisposable
     [InlineData(typeof(Added), "OrleansPbft.ReplicatedGrains.Tests.Added", null, true)]
     [InlineData(typeof(Added), "Added", null, false)]
     public void An_alias_stands_for_an_events_old_full_name(Type type, string name, string? space, bool matches) =>
-        Assert.Equal(matches, GrainEvent.IsOf(type, name, space));
+        Assert.Equal(matches, TypeNames.IsNamed(type, name, space));
 
     [Alias("Bank.Repaid")]
     public sealed record RenamedEvent(long Cents);
@@ -570,9 +570,9 @@ public sealed partial class SchemaTests : IDisposable
             [typeof(Crate<SwappedIds>), typeof(First.Teller)],
             ServicesFor(new SwappedIds(1, 2))
         );
-        var service = new ReplicatedGrainService(classes);
+        var service = new ReplicatedGrainService(classes) { Options = new() { Cluster = new(4) } };
         service.Restore(new TestReplica(classes).Parse(lines));
-        var context = new OperationContext(new(1), new(1), new(9), 0, 0);
+        var context = new OperationContext(new(1), new(1), new(9), 0, 0, FormatVersions.Newest);
 
         Assert.All(
             [
@@ -714,13 +714,13 @@ public sealed partial class SchemaTests : IDisposable
     private static ReplicatedGrainService RestoreUnchecked(string lines, Type grain)
     {
         var classes = new GrainClasses([grain], ServicesFor(value: null));
-        var service = new ReplicatedGrainService(classes);
+        var service = new ReplicatedGrainService(classes) { Options = new() { Cluster = new(4) } };
         service.Restore(new TestReplica(classes).Parse(lines));
         return service;
     }
 
     private static OperationContext NextCallAfter(ReplicatedGrainTester old) =>
-        new(new(1), new(old.Time.AddMinutes(1).ToUnixTimeMilliseconds() * 1000), new(99), 0, 0);
+        new(new(1), new(old.Time.AddMinutes(1).ToUnixTimeMilliseconds() * 1000), new(99), 0, 0, FormatVersions.Newest);
 
     private static ServiceProvider ServicesFor(object? value) =>
         new ServiceCollection().AddSingleton<Func<object?>>(() => value).BuildServiceProvider();

@@ -12,7 +12,7 @@ public sealed class EncodedObserverCallTests
         var method = GrainMethod.Of(typeof(ILocalCache).GetMethod(nameof(ILocalCache.Clear))!);
         using var forged = new EncodedObserverCall(
             services,
-            new("", ObserverCall.NameOf(typeof(ILocalCache)), [], []),
+            new("", ObserverCalls.NameOf(typeof(ILocalCache)), [], []),
             method
         );
 

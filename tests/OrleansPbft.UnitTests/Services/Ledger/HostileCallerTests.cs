@@ -7,7 +7,14 @@ namespace OrleansPbft.Services.Tests.Ledger;
 /// <summary>Whatever a caller has put into the ledger, it cannot stall replicas, pry, or mislead a receipt's reader.</summary>
 public sealed class HostileCallerTests
 {
-    private static readonly OperationContext Context = new(default, new(1), new(1), Position: 0, Seed: 0);
+    private static readonly OperationContext Context = new(
+        default,
+        new(1),
+        new(1),
+        Position: 0,
+        Seed: 0,
+        FormatVersions.Newest
+    );
 
     private readonly LedgerStore _store = LedgerStore.Open(new())!;
 

@@ -3,6 +3,7 @@ using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.GrainStore;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Services.Tests.Configuration;
 using OrleansPbft.Simulator.Grains;
@@ -165,7 +166,10 @@ internal sealed class FederationUnderTest
         if (service == IConfigurationService.ServiceName)
             return Configure(operation);
         var addressed = ServiceAddress.Add(operation, Array.IndexOf(_services, service), _services.Length);
-        var (isEndorsed, reader) = (service == GrainCall.Service, new OperationContext(client, default, default, 0, 0));
+        var (isEndorsed, reader) = (
+            service == GrainCall.Service,
+            new OperationContext(client, default, default, 0, 0, FormatVersions.Newest)
+        );
         var results =
             isOrdered ? Execute(client, addressed, isEndorsed)
             : isEndorsed ? _state.RunAlone(addressed.Span, reader, isRead: true)

@@ -1,5 +1,6 @@
 using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.GrainStore;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Simulator.Grains;
 using OrleansPbft.Tests;

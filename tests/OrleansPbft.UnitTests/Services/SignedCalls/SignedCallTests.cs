@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using System.Text;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.GrainStore;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Simulator.Grains;
 using OrleansPbft.Tests;

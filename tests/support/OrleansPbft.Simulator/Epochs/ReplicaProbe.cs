@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using OrleansPbft.Core;
+using OrleansPbft.GrainStore;
 using OrleansPbft.Node;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Security;
@@ -23,7 +24,7 @@ internal sealed class ReplicaProbe : IEnvelopeSink, ILoopObserver
     private long? _oldJournal; // the epoch of a journal that must stay until this replica has saved a state
     private long _countedActs;
 
-    public ReplicaProbe(EpochRun run, SimulatedSilo silo, EpochContext cluster, ReminderClock reminders)
+    public ReplicaProbe(EpochRun run, SimulatedSilo silo, EpochContext cluster, WorkClock reminders)
     {
         (_run, _silo, _cluster) = (run, silo, cluster);
         var service = new ObservedService(_counter, (in OperationContext context, ReadOnlySpan<byte> operation) =>

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using OrleansPbft.GrainStore;
 using OrleansPbft.Node;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Services;
@@ -42,7 +43,7 @@ internal sealed class SimulatedProcess : INodeEnvironment, ILogger
 
     public PbftNode Node { get; }
 
-    public ReminderClock Reminders { get; } = new();
+    public WorkClock Reminders { get; } = new();
 
     /// <summary>Null while the member runs no replica.</summary>
     public ReplicaProbe? Replica { get; private set; }

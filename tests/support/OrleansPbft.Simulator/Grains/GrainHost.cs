@@ -1,4 +1,5 @@
 using OrleansPbft.Core;
+using OrleansPbft.GrainStore;
 using OrleansPbft.Node;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Simulator.Endorsements;
@@ -44,7 +45,7 @@ internal sealed class GrainHost : IServiceThread, ICallMonitor
     private ServiceJob? _job;
     private TimeSpan _duration; // of the job's calls so far
 
-    public GrainHost(EpochRun run, SimulatedSilo silo, ReplicaProbe replica, ReminderClock clock)
+    public GrainHost(EpochRun run, SimulatedSilo silo, ReplicaProbe replica, WorkClock clock)
     {
         _run = run;
         _silo = silo;
@@ -221,7 +222,7 @@ internal sealed class GrainHost : IServiceThread, ICallMonitor
 
     private void RequireKindsOfRows()
     {
-        var unknown = _service.Values.Keys("~").FirstOrDefault(static key => GrainFeatures.KindOf($"~{key}") is null);
+        var unknown = _service.Values.Keys("~").FirstOrDefault(static key => GrainRows.KindOf($"~{key}") is null);
         _run.Checker.Require(unknown is null, $"Register: no feature declares the kind of the row ~{unknown}.");
     }
 

@@ -1,4 +1,5 @@
 using OrleansPbft.Client;
+using OrleansPbft.GrainStore;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Simulator.Epochs;
 

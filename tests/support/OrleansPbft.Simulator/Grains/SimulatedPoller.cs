@@ -1,5 +1,6 @@
 using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.GrainStore;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Simulator.Epochs;
 
@@ -8,7 +9,7 @@ namespace OrleansPbft.Simulator.Grains;
 /// <summary>Polls for scheduled work whenever the <see cref="PollSchedule"/> of a silo's process says so.</summary>
 internal sealed class SimulatedPoller(EpochRun run, SimulatedSilo silo, EpochClient client)
 {
-    private ReminderClock? _clock;
+    private WorkClock? _clock;
     private PollSchedule _schedule = null!; // set with the clock
     private (Task Changed, Instant Until) _pause = (Task.CompletedTask, default);
 

@@ -103,7 +103,11 @@ internal sealed class HostileCluster
                 MaxStateMiB = isFull ? 1 : 64,
             },
             default,
-            new ReplicatedGrainService(Classes) { RoleAuthority = [Authority] }
+            new ReplicatedGrainService(Classes)
+            {
+                Options = new() { Cluster = new(4) },
+                RoleAuthority = [Authority],
+            }
         );
 
     private Reply Execute(Request request)

@@ -1,0 +1,46 @@
+namespace OrleansPbft.GrainStore;
+
+/// <summary>What the grains do under one <see cref="ProtocolOptions.FormatVersion"/>. No other code of grains compares versions.</summary>
+internal readonly record struct GrainFormat(int Version)
+{
+    /// <summary>Failed work stays stored, held work counts against its member's share, and only work that needs an unmigrated grain waits for it.</summary>
+    public bool KeepsWork => IsFrom(2);
+
+    /// <summary>The repair of an index's last unindexed grain wakes held work.</summary>
+    public bool WakesOnRepair => IsFrom(2);
+
+    /// <summary>An erasure leaves a mark, and stream items and calls of observers name the grain that has sent them.</summary>
+    public bool MarksErasures => IsFrom(2);
+
+    /// <summary>The time of each removal is stored.</summary>
+    public bool RecordsRemovals => IsFrom(2);
+
+    /// <summary>Events, histories and the ledger are served without removed data.</summary>
+    public bool HidesRemovals => IsFrom(2);
+
+    /// <summary>The entries of histories have call ids.</summary>
+    public bool RecordsCallIds => IsFrom(2);
+
+    /// <summary>The change feed has the entries of histories.</summary>
+    public bool FeedsHistory => IsFrom(2);
+
+    /// <summary>The change feed has the states that still have their defaults.</summary>
+    public bool FeedsDefaults => IsFrom(2);
+
+    /// <summary>An index records its parts, and lists a grain while only some of them are null.</summary>
+    public bool RecordsIndexParts => IsFrom(2);
+
+    /// <summary>Stored owners name the getter that has computed them, and the owners of a deleted grain are kept apart.</summary>
+    public bool TracksOwners => IsFrom(2);
+
+    public static GrainFormat Of(ProtocolOptions options) => new(options.FormatVersion);
+
+    /// <summary>That of a batch. A local cluster replays earlier batches with their own version.</summary>
+    public static GrainFormat Of(in OperationContext batch) => new(batch.FormatVersion);
+
+    private bool IsFrom(int version)
+    {
+        Invariant.RequireAtLeast(Version, 1, "a format is given, and never assumed");
+        return Version >= version;
+    }
+}

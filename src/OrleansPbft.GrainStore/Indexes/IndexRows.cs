@@ -1,0 +1,97 @@
+using MessagePack;
+
+namespace OrleansPbft.GrainStore;
+
+/// <summary>The rows of one index.</summary>
+/// <remarks>
+/// Queries scan the <em>listings</em>: rows whose keys are a term and a grain's key. The grain's
+/// <see cref="GrainMetadata"/> has the term too, so that removing a listing needs neither the old state nor the old code.
+/// </remarks>
+internal class IndexRows(ServiceState state, string grain, string prefix)
+{
+    /// <summary>The key of the row that has an <see cref="IndexEntry"/> for each index.</summary>
+    public const string CatalogKey = "~indexes";
+
+    public const string Prefix = "~index/";
+
+    /// <summary>Stands for the term of a grain whose getter fails. No real term is empty.</summary>
+    public const string Failed = "";
+
+    private const string ByTerm = "t/";
+    private const string Unindexed = "u/";
+    private const string StatusKey = "status";
+    private const string PartsKey = "parts";
+
+    private readonly string _nameOfTerm = NameOfTerm(prefix);
+
+    public IndexStatus Status => state.GetExisting(ApiFormats.IndexStatus, prefix + StatusKey, "an index has a status");
+
+    /// <summary>Null for an index that has begun in FormatVersion 1, until it is brought up to date.</summary>
+    public IndexParts? Parts => state.Get(IndexParts.Format, prefix + PartsKey);
+
+    public bool HasParts => state.Contains(prefix + PartsKey);
+
+    /// <summary>True for the rows that the check of an import needs of an earlier index.</summary>
+    public static bool IsForCheck(string key) =>
+        key.Split('/', 3) is not [_, _, var row] || !row.StartsWith(ByTerm, StringComparison.Ordinal);
+
+    /// <summary>Returns the name under which the <see cref="GrainMetadata"/> has a term: the number in the index's prefix.</summary>
+    public static string NameOfTerm(string rows) => rows[Prefix.Length..^1];
+
+    public void Save(IndexStatus status) => state.Put(ApiFormats.IndexStatus, prefix + StatusKey, status);
+
+    public void Save(IndexParts parts) => state.Put(prefix + PartsKey, parts);
+
+    /// <summary>Finds the key of a grain's listing in its stored metadata; null if it has none.</summary>
+    public static string? FindListing(string rows, GrainPath grain, ReadOnlyMemory<byte> metadata) =>
+        ReadTerm(GrainMetadata.Find(metadata, NameOfTerm(rows))) is { } term ? rows + ByTerm + term + grain.Key : null;
+
+    /// <summary>Enumerates the listings in a range, each as its term and its grain's key.</summary>
+    public IEnumerable<string> Scan(string from, string? to, bool isDescending) =>
+        state.Keys(prefix + ByTerm, from, to, isDescending);
+
+    public bool IsUnindexed(string key) => state.Contains(RowOf(key, Failed));
+
+    /// <summary>Returns the term of a grain, or <see cref="Failed"/>; null if the grain is not listed.</summary>
+    public string? FindTerm(string key) => ReadTerm(MetadataOf(key).Find(_nameOfTerm));
+
+    /// <param name="term">A term, or <see cref="Failed"/>; null to remove the grain.</param>
+    /// <returns>True if this has repaired the last unindexed grain.</returns>
+    public bool Set(string key, string? term)
+    {
+        CallBudget.Current?.Charge(GrainPrices.StepsPerLookup + key.Length);
+        var old = FindTerm(key);
+        if (old == term)
+            return false;
+
+        CallBudget.Current?.Charge(GrainPrices.StepsPerIndexChange);
+        if (old is not null)
+            state.DeleteExisting(RowOf(key, old), "a grain is listed under its stored term");
+
+        if (term is not null) // the metadata has shown that the grain has no other listing
+            state.InsertBytes(RowOf(key, term), [MessagePackCode.True]);
+        MetadataOf(key).Set(_nameOfTerm, term is null ? null : Formats.Text.Encode(term));
+
+        if ((old is Failed || term is Failed) && Status is var status)
+            Save(status with { Unindexed = status.Unindexed + (term is Failed ? 1 : -1) });
+        return old is Failed && Status.Unindexed == 0;
+    }
+
+    public KeyPage ListUnindexed(string? after, int limit) => KeyPages.List(state, prefix + Unindexed, after, limit);
+
+    private static string? ReadTerm(ReadOnlyMemory<byte>? stored) =>
+        stored is { } bytes ? Formats.Text.Decode(bytes) : null;
+
+    private GrainMetadata MetadataOf(string key) => new(state, new(grain, key));
+
+    private string RowOf(string key, string term) => prefix + (term is Failed ? Unindexed : ByTerm) + term + key;
+}
+
+/// <summary>An index that the state has.</summary>
+/// <param name="Definition">The names of the class and the index, and a digest of its code.</param>
+/// <param name="Rows">The prefix of the index's rows.</param>
+internal sealed record IndexEntry(string Definition, string Rows) : IStoredRecord<IndexEntry>
+{
+    public static IndexEntry Map(ref RecordCodec c, IndexEntry? r) =>
+        new(c.Of("definition"u8, r?.Definition), c.Of("rows"u8, r?.Rows));
+}
