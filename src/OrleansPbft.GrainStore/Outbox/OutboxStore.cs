@@ -72,6 +72,13 @@ internal sealed class OutboxStore(ServiceState state)
     /// </summary>
     public const int MaxWaiting = 10_000;
 
+    public static RowKind[] Rows =>
+        [
+            new(ById, OnImport.Refuse, Recovery: OnRecovery.Report),
+            new(ByMember, OnImport.Rebuild),
+            new(Counts, OnImport.Rebuild),
+        ];
+
     public IEnumerable<OutboxRequest> All =>
         state.Range(OutboxRequest.Format, ById).Select(static entry => entry.Value);
 

@@ -1,5 +1,3 @@
-using OrleansPbft.ReplicatedGrains;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Text;
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 using OrleansPbft.Tests;
 
@@ -99,7 +100,7 @@ public sealed class KeyValueClientTests
             var result = new ArrayBufferWriter<byte>();
             try
             {
-                _store.Apply(operation.Span, new(new(1), new(1), new(1), 0, 0), result);
+                _store.Apply(operation.Span, new(new(1), new(1), new(1), 0, 0, FormatVersions.Newest), result);
                 return new(ExecutionStatus.Done, result.WrittenMemory);
             }
             catch (OperationRejectedException refusal)

@@ -47,7 +47,7 @@ public sealed class BuiltInErrorTests
         var runner = new OperationRunner(new() { Cluster = new(4) }, [new KeyValueStore()], static (_, _, _) => { });
 
         runner.Begin(operations: 1);
-        runner.Run(operation, new(new(1), new(1), new(1), 0, 0), isRead: false);
+        runner.Run(operation, new(new(1), new(1), new(1), 0, 0, FormatVersions.Newest), isRead: false);
 
         Assert.True(OperationResults.TryRead(runner.End(out _), out var results));
         var result = results[0];

@@ -116,7 +116,11 @@ public sealed class ClientRegisterTests
     private ListedEntry[] Change(ClientCommand command, ClientId? by = null, ClientRegister? register = null)
     {
         var result = new System.Buffers.ArrayBufferWriter<byte>();
-        (register ?? _register).Apply(command.Encode(), new(by ?? Operator, new(1), new(1), 0, 0), result);
+        (register ?? _register).Apply(
+            command.Encode(),
+            new(by ?? Operator, new(1), new(1), 0, 0, FormatVersions.Newest),
+            result
+        );
         return ServiceJson.Decode<ListedEntry[]>(result.WrittenSpan);
     }
 

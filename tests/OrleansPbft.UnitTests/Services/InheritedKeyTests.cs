@@ -1,4 +1,5 @@
 using System.Buffers;
+using OrleansPbft.Core;
 using OrleansPbft.Services.Tests.Configuration;
 using OrleansPbft.Tests;
 using static OrleansPbft.Tests.TestMembers;
@@ -158,7 +159,7 @@ public sealed class InheritedKeyTests
     {
         var result = new ArrayBufferWriter<byte>();
         List.BeginRequest();
-        List.Apply(command.Encode(), new(by ?? Operator, new(1), new(1), 0, 0), result);
+        List.Apply(command.Encode(), new(by ?? Operator, new(1), new(1), 0, 0, FormatVersions.Newest), result);
         return ServiceJson.Decode<ListedEntry[]>(result.WrittenSpan);
     }
 }

@@ -66,5 +66,5 @@ public sealed class RandomTests
     }
 
     private static OperationRandom RandomOf(ulong seed, long sequence, int position) =>
-        new(new(default, default, new(sequence), position, seed));
+        new(new(default, default, new(sequence), position, seed, FormatVersions.Newest));
 }

@@ -15,7 +15,14 @@ internal sealed class ServiceUnderTest(IStateMachine service)
         var result = new ArrayBufferWriter<byte>();
         service.Apply(
             operation,
-            new(new(1), new(1_000_000 + _position), new(1 + _position), _position, (ulong)_position),
+            new(
+                new(1),
+                new(1_000_000 + _position),
+                new(1 + _position),
+                _position,
+                (ulong)_position,
+                FormatVersions.Newest
+            ),
             result
         );
         _position++;

@@ -1,4 +1,5 @@
 using System.Globalization;
+using OrleansPbft.GrainStore;
 
 namespace OrleansPbft.Weaver.Tests;
 

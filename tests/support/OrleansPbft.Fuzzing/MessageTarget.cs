@@ -335,7 +335,11 @@ internal sealed class MessageTarget : ITarget
     private byte[] StoreResults()
     {
         var state = new ReplicatedState(Options, Membership.Id, new KeyValueStore());
-        state.RunBuiltIn(KeyValueOperation.Put("a", [1]), new(default, new(1), new(1), 0, 0), isRead: false);
+        state.RunBuiltIn(
+            KeyValueOperation.Put("a", [1]),
+            new(default, new(1), new(1), 0, 0, FormatVersions.Newest),
+            isRead: false
+        );
         return state.Query(Keys.Client.SignRead(1, [KeyValueOperation.Get("a"), KeyValueOperation.Range("")]), out _)!;
     }
 }

@@ -1,4 +1,5 @@
 using System.Buffers;
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 using OrleansPbft.Tests;
 
@@ -72,5 +73,9 @@ public sealed class SessionShareTests
     }
 
     private void Change(ClientCommand command, int by) =>
-        _list.Apply(command.Encode(), new(Make.Client(by), Make.Noon, new(1), 0, 0), new ArrayBufferWriter<byte>());
+        _list.Apply(
+            command.Encode(),
+            new(Make.Client(by), Make.Noon, new(1), 0, 0, FormatVersions.Newest),
+            new ArrayBufferWriter<byte>()
+        );
 }

@@ -448,7 +448,11 @@ public sealed class ConfigurationServiceTests
         full.StartResult();
 
         Assert.Throws<ResultTooLargeException>(() =>
-            _test.Service.Apply(_test.Renewal("a", "a/2").Encode(), new(default, _test.Now, default, 0, 0), full)
+            _test.Service.Apply(
+                _test.Renewal("a", "a/2").Encode(),
+                new(default, _test.Now, default, 0, 0, FormatVersions.Newest),
+                full
+            )
         );
 
         Assert.Equal((before, false), (_test.Service.State.Root, _test.Service.HasEnded));

@@ -61,7 +61,7 @@ internal sealed class ConfigurationUnderTest
     {
         var result = new ArrayBufferWriter<byte>();
         Service.BeginRequest();
-        Service.Apply(command.Encode(), new(default, Now, default, 0, 0), result);
+        Service.Apply(command.Encode(), new(default, Now, default, 0, 0, FormatVersions.Newest), result);
         if (Service.HasEnded && EntersEpochs)
             Enter();
         return MemberRecord.Decode(result.WrittenSpan);
@@ -75,7 +75,11 @@ internal sealed class ConfigurationUnderTest
         Service.BeginRequest();
         var before = (Service.State.Root, Service.HasEnded, Clients.State.Root);
         var refusal = Assert.Throws<OperationRejectedException>(() =>
-            Service.Apply(operation, new(default, Now, default, 0, 0), new ArrayBufferWriter<byte>())
+            Service.Apply(
+                operation,
+                new(default, Now, default, 0, 0, FormatVersions.Newest),
+                new ArrayBufferWriter<byte>()
+            )
         );
         Assert.Contains(reason, refusal.Message, StringComparison.Ordinal);
         Assert.Equal(before, (Service.State.Root, Service.HasEnded, Clients.State.Root));

@@ -69,7 +69,7 @@ public sealed class FrozenCommandsTests
         {
             service.Apply(
                 Encoding.UTF8.GetBytes(operation),
-                new(Key("d/client").PublicKey.ClientId, Now, default, 0, 0),
+                new(Key("d/client").PublicKey.ClientId, Now, default, 0, 0, FormatVersions.Newest),
                 result
             );
             return Encoding.UTF8.GetString(result.WrittenSpan);

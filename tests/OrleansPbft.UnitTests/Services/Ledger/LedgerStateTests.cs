@@ -216,7 +216,7 @@ public sealed class LedgerStateTests
 
         while (store.Count < (Tile + 4) * Tile)
         {
-            store.Append(new(Alice, new(1), new(1), Position: 0, Seed: 0), [1]);
+            store.Append(new(Alice, new(1), new(1), Position: 0, Seed: 0, FormatVersions.Newest), [1]);
             store.AppendChange("key"u8);
             leaves.Add(store.ReadLeaf(store.Count - 1));
             if (store.Count % Tile is not (0 or 100))

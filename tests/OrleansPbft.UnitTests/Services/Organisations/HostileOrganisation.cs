@@ -1,5 +1,6 @@
 using System.Text;
 using OrleansPbft.Client;
+using OrleansPbft.GrainStore;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Simulator.Grains;
 using static OrleansPbft.Services.Tests.Organisations.FederationUnderTest;

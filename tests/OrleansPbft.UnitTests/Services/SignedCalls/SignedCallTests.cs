@@ -205,7 +205,7 @@ public sealed class SignedCallTests : IDisposable
         runner.Open(grains.State.Copy());
         return runner.Run(
             Encoding.UTF8.GetBytes(token),
-            new(TestMembers.Key(Web).ClientId, new(1), new(1), 0, 0) { IsStateFull = true },
+            new(TestMembers.Key(Web).ClientId, new(1), new(1), 0, 0, FormatVersions.Newest) { IsStateFull = true },
             monitor: null
         );
     }

@@ -28,7 +28,7 @@ internal sealed class GrainHost : IServiceThread, ICallMonitor
     [
         .. WorkStore
             .Rows.Except(FailedWorkStore.Rows)
-            .Concat(new OutboxFeature().Rows)
+            .Concat(OutboxStore.Rows)
             .Select(static kind => kind.Prefix)
             .Where(static prefix => prefix.EndsWith('/')),
     ];
@@ -228,7 +228,7 @@ internal sealed class GrainHost : IServiceThread, ICallMonitor
 
     private List<GrainEventDocument> ReadEvents(EventPosition? after)
     {
-        var page = new ReplicatedGrains.EventLog(_service.Values, nameof(Account)).Read(key: null, after);
+        var page = new GrainStore.EventLog(_service.Values, nameof(Account)).Read(key: null, after);
         _run.Checker.Require(!page.IsExpired, $"One state: {_silo.Name} lacks the event at {after}.");
         return [.. page.Events, .. page.HasMore ? ReadEvents(page.Position) : []];
     }
