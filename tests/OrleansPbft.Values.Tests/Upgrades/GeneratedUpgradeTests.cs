@@ -14,7 +14,7 @@ public sealed class GeneratedUpgradeTests(ITestOutputHelper output) : IDisposabl
     private readonly HashSet<Change> _changes = [];
 
     [Fact]
-    [Trait("Category", "Nightly")]
+    [Trait("Category", "Long")]
     public Task Upgrades_keep_every_value_or_are_refused() =>
         Seeds.Chosen is { } seed ? RunAsync([seed]) : SweepAsync(first: 1, SeedsPerAssembly);
 

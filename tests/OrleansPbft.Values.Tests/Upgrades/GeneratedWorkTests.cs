@@ -37,7 +37,7 @@ public sealed class GeneratedWorkTests(ITestOutputHelper output) : IDisposable
         ];
 
     [Fact]
-    [Trait("Category", "Nightly")]
+    [Trait("Category", "Long")]
     public Task Work_is_done_in_order_or_waits_or_is_reported() =>
         Seeds.Chosen is { } seed ? RunAsync([seed]) : SweepAsync(first: 1, SeedsPerAssembly);
 
