@@ -10,7 +10,9 @@ namespace OrleansPbft.Core;
 /// </remarks>
 internal static class FormatVersions
 {
-    /// <summary>This build runs every version from 1 to this.</summary>
+    public const int Oldest = 1;
+
+    /// <summary>This build runs every version from <see cref="Oldest"/> to this.</summary>
     public const int Newest = 2;
 
     /// <summary>

@@ -391,7 +391,7 @@ internal sealed record ProtocolOptions
         RequireRange(nameof(MaxSessions), MaxSessions, 1, 1_000_000);
         RequireAtLeast(nameof(MaxStateMiB), MaxStateMiB, 1);
         RequireAtLeast(nameof(CallIdRetentionSeconds), CallIdRetentionSeconds, 60);
-        RequireAtLeast(nameof(FormatVersion), FormatVersion, 1);
+        RequireAtLeast(nameof(FormatVersion), FormatVersion, FormatVersions.Oldest);
         RequireRange(nameof(SessionWindow), SessionWindow, 1, 1024);
         RequireRange(nameof(MaxOperationsPerRequest), MaxOperationsPerRequest, 1, 65_535);
         RequireRange(nameof(MaxRequestBytes), MaxRequestBytes, 1024, 64 << 20);

@@ -42,7 +42,7 @@ internal sealed class LimitHistory
     /// <param name="highest">The highest sequence number in any journal.</param>
     public void RequireVersionOf(SequenceNumber highest)
     {
-        if (_changes.Count == 0 && highest > SequenceNumber.Zero && _current.FormatVersion > 1)
+        if (_changes.Count == 0 && highest > SequenceNumber.Zero && _current.FormatVersion != FormatVersions.Oldest)
         {
             throw new JournalMismatchException(
                 $"The file '{FileName}' in {_directory.Name} is missing, so the FormatVersion of the journals is unknown. Nothing was changed. "
