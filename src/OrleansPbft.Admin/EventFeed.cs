@@ -100,21 +100,13 @@ internal static class EventFeed
 /// <summary>Gives <see cref="SseParser"/> the limits that it lacks, on the size of an event and on silence.</summary>
 /// <param name="body">The response body, which the caller disposes of.</param>
 /// <param name="time">Measures silence; null for the system's clock.</param>
-internal sealed class LimitedEventStream(Stream body, TimeProvider? time = null) : Stream
+internal sealed class LimitedEventStream(Stream body, TimeProvider? time = null) : AsyncOnlyStream
 {
     public const int MaxBytes = 1 << 20;
 
     private int _bytesSinceEvent;
 
-    public override bool CanRead => true;
-    public override bool CanSeek => false;
     public override bool CanWrite => false;
-    public override long Length => throw new NotSupportedException();
-    public override long Position
-    {
-        get => throw new NotSupportedException();
-        set => throw new NotSupportedException();
-    }
 
     /// <exception cref="InvalidDataException">An event is longer than <see cref="MaxBytes"/>.</exception>
     /// <exception cref="OperationCanceledException">The stream is silent, although a silo sends data every second.</exception>
@@ -134,14 +126,4 @@ internal sealed class LimitedEventStream(Stream body, TimeProvider? time = null)
         var read = await body.ReadAsync(buffer, either.Token);
         return (_bytesSinceEvent += read) <= MaxBytes ? read : throw new InvalidDataException("The event is too long.");
     }
-
-    public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    public override void SetLength(long value) => throw new NotSupportedException();
-
-    public override void Flush() { }
 }

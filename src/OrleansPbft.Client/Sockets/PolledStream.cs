@@ -15,7 +15,7 @@ namespace OrleansPbft.Client;
 /// By default, reads and writes complete on the thread pool, as with a <see cref="NetworkStream"/>. After
 /// <see cref="ContinueOn"/>, they complete directly on the poller's thread, within a time budget.
 /// </remarks>
-internal sealed class PolledStream : Stream
+internal sealed class PolledStream : AsyncOnlyStream
 {
     /// <summary>After this many bytes the reader waits for the next poll, so that other sockets get their turn.</summary>
     private const int MaxBytesPerPoll = 256 << 10;
@@ -49,20 +49,6 @@ internal sealed class PolledStream : Stream
         (_socket, _descriptor) = (socket, (int)socket.Handle);
         (_reader, _writer) = (new(this, SocketEvents.Readable), new(this, SocketEvents.Writable));
         _poller.TryAdd(_descriptor, this);
-    }
-
-    public override bool CanRead => true;
-
-    public override bool CanWrite => true;
-
-    public override bool CanSeek => false;
-
-    public override long Length => throw new NotSupportedException();
-
-    public override long Position
-    {
-        get => throw new NotSupportedException();
-        set => throw new NotSupportedException();
     }
 
     public EndPoint? RemoteEndPoint => _socket.RemoteEndPoint;
@@ -146,18 +132,6 @@ internal sealed class PolledStream : Stream
 
     public override Task WriteAsync(byte[] buffer, int offset, int count, CancellationToken cancellationToken) =>
         WriteAsync(buffer.AsMemory(offset, count), cancellationToken).AsTask();
-
-    public override Task FlushAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public override void Flush() { }
-
-    public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    public override void SetLength(long value) => throw new NotSupportedException();
 
     /// <summary>
     /// Resumes the reader or writer that awaits these events. Called on the thread of <paramref name="poller"/>.

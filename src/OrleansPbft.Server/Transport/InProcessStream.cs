@@ -1,4 +1,5 @@
 using System.Threading.Channels;
+using OrleansPbft.Client;
 
 namespace OrleansPbft.Server;
 
@@ -6,25 +7,11 @@ namespace OrleansPbft.Server;
 /// One end of a connection inside the process. As with a socket, a writer waits for a slow reader, and any thread may
 /// dispose of an end. The other end then reads the remaining bytes.
 /// </summary>
-internal sealed class InProcessStream(Channel<byte[]> incoming, Channel<byte[]> outgoing) : Stream
+internal sealed class InProcessStream(Channel<byte[]> incoming, Channel<byte[]> outgoing) : AsyncOnlyStream
 {
     private const int MaxUnreadWrites = 16;
 
     private ReadOnlyMemory<byte> _unread;
-
-    public override bool CanRead => true;
-
-    public override bool CanWrite => true;
-
-    public override bool CanSeek => false;
-
-    public override long Length => throw new NotSupportedException();
-
-    public override long Position
-    {
-        get => throw new NotSupportedException();
-        set => throw new NotSupportedException();
-    }
 
     public static (Stream Near, Stream Far) CreatePair()
     {
@@ -55,18 +42,6 @@ internal sealed class InProcessStream(Channel<byte[]> incoming, Channel<byte[]> 
                 throw new IOException("The connection is closed.");
         }
     }
-
-    public override Task FlushAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public override void Flush() { }
-
-    public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-    public override void SetLength(long value) => throw new NotSupportedException();
 
     protected override void Dispose(bool disposing)
     {
