@@ -65,82 +65,44 @@ internal sealed record IncrementRequest
 }
 
 /// <summary>The response after an entry of the key-value store was written.</summary>
-internal sealed record EntryWritten : Agreed
-{
-    /// <summary>The entry's key.</summary>
-    public required string Key { get; init; }
-
-    /// <summary>The entry's new version.</summary>
-    public required long Version { get; init; }
-}
+/// <param name="Key">The entry's key.</param>
+/// <param name="Version">The entry's new version.</param>
+internal sealed record EntryWritten(string Key, long Version) : Agreed;
 
 /// <summary>The response to a read of an entry of the key-value store.</summary>
-internal sealed record EntryRead : Agreed
-{
-    /// <summary>The entry's key.</summary>
-    public required string Key { get; init; }
-
-    /// <summary>The value as text, if it is valid UTF-8.</summary>
-    public string? Value { get; init; }
-
-    /// <summary>The value in base64, if it is not valid UTF-8.</summary>
-    public ReadOnlyMemory<byte>? ValueBase64 { get; init; }
-
-    /// <summary>The entry's version.</summary>
-    public required long Version { get; init; }
-}
+/// <param name="Key">The entry's key.</param>
+/// <param name="Value">The value as text, if it is valid UTF-8.</param>
+/// <param name="ValueBase64">The value in base64, if it is not valid UTF-8.</param>
+/// <param name="Version">The entry's version.</param>
+internal sealed record EntryRead(string Key, string? Value, ReadOnlyMemory<byte>? ValueBase64, long Version) : Agreed;
 
 /// <summary>The response after an entry of the key-value store was deleted.</summary>
-internal sealed record EntryDeleted : Agreed
-{
-    /// <summary>The entry's key.</summary>
-    public required string Key { get; init; }
-
-    /// <summary>The entry's version before it was deleted.</summary>
-    public required long Version { get; init; }
-}
+/// <param name="Key">The entry's key.</param>
+/// <param name="Version">The entry's version before it was deleted.</param>
+internal sealed record EntryDeleted(string Key, long Version) : Agreed;
 
 /// <summary>The response after the number in an entry of the key-value store was incremented.</summary>
-internal sealed record EntryIncremented : Agreed
-{
-    /// <summary>The entry's key.</summary>
-    public required string Key { get; init; }
-
-    /// <summary>The entry's value after the increment: a number, or a string from 2^53 on.</summary>
-    public required JsonElement Value { get; init; }
-
-    /// <summary>The entry's version now.</summary>
-    public required long Version { get; init; }
-}
+/// <param name="Key">The entry's key.</param>
+/// <param name="Value">The entry's value after the increment: a number, or a string from 2^53 on.</param>
+/// <param name="Version">The entry's version now.</param>
+internal sealed record EntryIncremented(string Key, JsonElement Value, long Version) : Agreed;
 
 /// <summary>One entry of a page.</summary>
-internal sealed record EntryListItem
-{
-    /// <summary>The entry's key.</summary>
-    public required string Key { get; init; }
-
-    /// <summary>The value as text, if it is valid UTF-8.</summary>
-    public string? Value { get; init; }
-
-    /// <summary>The value in base64, if it is not valid UTF-8.</summary>
-    public ReadOnlyMemory<byte>? ValueBase64 { get; init; }
-
-    /// <summary>The entry's version.</summary>
-    public required long Version { get; init; }
-}
+/// <param name="Key">The entry's key.</param>
+/// <param name="Value">The value as text, if it is valid UTF-8.</param>
+/// <param name="ValueBase64">The value in base64, if it is not valid UTF-8.</param>
+/// <param name="Version">The entry's version.</param>
+internal sealed record EntryListItem(string Key, string? Value, ReadOnlyMemory<byte>? ValueBase64, long Version);
 
 /// <summary>A page of entries.</summary>
-internal sealed record EntryList : Agreed
-{
-    /// <summary>The entries, in the order of their keys' bytes.</summary>
-    public required EntryListItem[] Items { get; init; }
-
-    /// <summary>
-    /// The value of the query parameter <c>after</c> for the next page; null if this is the last page.
-    /// </summary>
-    [JsonIgnore(Condition = JsonIgnoreCondition.Never)]
-    public string? Next { get; init; }
-}
+/// <param name="Items">The entries, in the order of their keys' bytes.</param>
+/// <param name="Next">
+/// The value of the query parameter <c>after</c> for the next page; null if this is the last page.
+/// </param>
+internal sealed record EntryList(
+    EntryListItem[] Items,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Next
+) : Agreed;
 
 /// <summary>The response to a call of a grain.</summary>
 internal sealed record OperationAnswer : Agreed

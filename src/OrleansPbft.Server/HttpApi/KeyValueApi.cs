@@ -82,7 +82,7 @@ internal static class KeyValueApi
         RequireVersion(request.IfVersion);
         var answer = await AskAsync(context, silo, KeyValueOperation.Put(key, value, request.IfVersion), cancelled);
         return answer.Result.Status == KeyValueStatus.Written
-            ? TypedResults.Ok(new EntryWritten { Key = key, Version = answer.Result.Version }.With(answer))
+            ? TypedResults.Ok(new EntryWritten(key, answer.Result.Version).With(answer))
             : Refuse(key, answer);
     }
 
@@ -99,15 +99,7 @@ internal static class KeyValueApi
         if (answer.Result.Status != KeyValueStatus.Found)
             return Refuse(key, answer);
         var (text, base64) = Show(answer.Result.Value);
-        return TypedResults.Ok(
-            new EntryRead
-            {
-                Key = key,
-                Value = text,
-                ValueBase64 = base64,
-                Version = answer.Result.Version,
-            }.WithRead(answer)
-        );
+        return TypedResults.Ok(new EntryRead(key, text, base64, answer.Result.Version).WithRead(answer));
     }
 
     private static async Task<IResult> DeleteAsync(
@@ -122,7 +114,7 @@ internal static class KeyValueApi
         RequireVersion(ifVersion);
         var answer = await AskAsync(context, silo, KeyValueOperation.Delete(key, ifVersion), cancelled);
         return answer.Result.Status == KeyValueStatus.Deleted
-            ? TypedResults.Ok(new EntryDeleted { Key = key, Version = answer.Result.Version }.With(answer))
+            ? TypedResults.Ok(new EntryDeleted(key, answer.Result.Version).With(answer))
             : Refuse(key, answer);
     }
 
@@ -140,12 +132,7 @@ internal static class KeyValueApi
             return Refuse(key, answer);
         return long.TryParse(answer.Result.Value.Span, out var number)
             ? TypedResults.Ok(
-                new EntryIncremented
-                {
-                    Key = key,
-                    Value = JsonSerializer.SerializeToElement(number),
-                    Version = answer.Result.Version,
-                }.With(answer)
+                new EntryIncremented(key, JsonSerializer.SerializeToElement(number), answer.Result.Version).With(answer)
             )
             : throw new PbftFaultyClusterException(
                 "The cluster says that an increment wrote something that is not a number."
@@ -170,15 +157,9 @@ internal static class KeyValueApi
         var items = answer.Result.Items.Select(static item =>
         {
             var (text, base64) = Show(item.Value);
-            return new EntryListItem
-            {
-                Key = item.Key,
-                Value = text,
-                ValueBase64 = base64,
-                Version = item.Version,
-            };
+            return new EntryListItem(item.Key, text, base64, item.Version);
         });
-        return TypedResults.Ok(new EntryList { Items = [.. items], Next = answer.Result.Next }.WithRead(answer));
+        return TypedResults.Ok(new EntryList([.. items], answer.Result.Next).WithRead(answer));
     }
 
     private static async Task<KeyValueAnswer> ReadAsync(
