@@ -80,7 +80,7 @@ internal static class KeyValueApi
         }
 
         RequireVersion(request.IfVersion);
-        var answer = await AskAsync(context, silo, KeyValueOperation.Put(key, value, request.IfVersion), cancelled);
+        var answer = await StoreOf(context, silo).PutAsync(key, value, request.IfVersion, cancelled);
         return answer.Result.Status == KeyValueStatus.Written
             ? TypedResults.Ok(new EntryWritten(key, answer.Result.Version).With(answer))
             : Refuse(key, answer);
@@ -95,7 +95,7 @@ internal static class KeyValueApi
     )
     {
         key = KeyInPath.Read(context, key);
-        var answer = await ReadAsync(context, silo, KeyValueOperation.Get(key), ordered, cancelled);
+        var answer = await StoreOf(context, silo).GetAsync(key, ordered, cancelled);
         if (answer.Result.Status != KeyValueStatus.Found)
             return Refuse(key, answer);
         var (text, base64) = Show(answer.Result.Value);
@@ -112,7 +112,7 @@ internal static class KeyValueApi
     {
         key = KeyInPath.Read(context, key);
         RequireVersion(ifVersion);
-        var answer = await AskAsync(context, silo, KeyValueOperation.Delete(key, ifVersion), cancelled);
+        var answer = await StoreOf(context, silo).DeleteAsync(key, ifVersion, cancelled);
         return answer.Result.Status == KeyValueStatus.Deleted
             ? TypedResults.Ok(new EntryDeleted(key, answer.Result.Version).With(answer))
             : Refuse(key, answer);
@@ -127,7 +127,7 @@ internal static class KeyValueApi
     )
     {
         key = KeyInPath.Read(context, key);
-        var answer = await AskAsync(context, silo, KeyValueOperation.Increment(key, request?.By ?? 1), cancelled);
+        var answer = await StoreOf(context, silo).IncrementAsync(key, request?.By ?? 1, cancelled);
         if (answer.Result.Status != KeyValueStatus.Written)
             return Refuse(key, answer);
         return long.TryParse(answer.Result.Value.Span, out var number)
@@ -153,7 +153,7 @@ internal static class KeyValueApi
             throw new BadHttpRequestException($"The limit is {limit}; 1 to {KeyValueStore.MaxRangeItems} is allowed.");
         RequireEncodable(prefix);
         RequireEncodable(after ?? "");
-        var answer = await ReadAsync(context, silo, KeyValueOperation.Range(prefix, after, limit), ordered, cancelled);
+        var answer = await StoreOf(context, silo).ListAsync(prefix, after, limit, ordered, cancelled);
         var items = answer.Result.Items.Select(static item =>
         {
             var (text, base64) = Show(item.Value);
@@ -162,26 +162,8 @@ internal static class KeyValueApi
         return TypedResults.Ok(new EntryList([.. items], answer.Result.Next).WithRead(answer));
     }
 
-    private static async Task<KeyValueAnswer> ReadAsync(
-        HttpContext context,
-        SiloServices silo,
-        byte[] operation,
-        bool ordered,
-        CancellationToken cancelled
-    ) =>
-        ordered
-            ? await AskAsync(context, silo, operation, cancelled)
-            : KeyValueAnswer.Of(await StoreOf(context, silo).QueryAsync([operation], cancelled));
-
-    private static async Task<KeyValueAnswer> AskAsync(
-        HttpContext context,
-        SiloServices silo,
-        byte[] operation,
-        CancellationToken cancelled
-    ) => KeyValueAnswer.Of(await StoreOf(context, silo).SubmitAsync([operation], cancelled));
-
-    private static IPbftClient StoreOf(HttpContext context, SiloServices silo) =>
-        ReceiptFilter.Track(context, silo.Clients.Http.For(nameof(KeyValueStore)));
+    private static KeyValueClient StoreOf(HttpContext context, SiloServices silo) =>
+        new(ReceiptFilter.Track(context, silo.Clients.Http));
 
     /// <summary>Makes the answer for an operation that the store did not carry out.</summary>
     private static IResult Refuse(string key, KeyValueAnswer answer)
