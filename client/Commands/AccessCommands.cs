@@ -15,7 +15,7 @@ internal static class AccessCommands
                 var silo = context.Options.EndpointOf(parse);
                 SiloHttp.FindToken(ref silo); // the browser must go to the same address as the token
                 var answer = await SiloHttp.AskAsync(HttpMethod.Post, silo, DashboardLink.Path, json: null, cancelled);
-                var path = SiloHttp.Read(answer, DashboardJson.Default.DashboardLink, silo, DashboardLink.Path).Link;
+                var path = SiloHttp.Read(answer, StatusJson.Default.DashboardLink, silo, DashboardLink.Path).Link;
                 var link = $"{silo.GetLeftPart(UriPartial.Authority)}/{path.TrimStart('/')}";
                 return CommandOutput.Done([link], new { link });
             }

@@ -1,5 +1,3 @@
-using System.Text.Json.Serialization;
-
 namespace OrleansPbft.Admin;
 
 /// <summary>A link that signs in to the dashboard once.</summary>
@@ -14,12 +12,3 @@ internal sealed record DashboardSession(string Token)
 {
     public const string Path = "/v1/dashboard/sessions";
 }
-
-[JsonSourceGenerationOptions(
-    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
-    RespectNullableAnnotations = true,
-    RespectRequiredConstructorParameters = true
-)]
-[JsonSerializable(typeof(DashboardLink))]
-[JsonSerializable(typeof(DashboardSession))]
-internal sealed partial class DashboardJson : JsonSerializerContext;

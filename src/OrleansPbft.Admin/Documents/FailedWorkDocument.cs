@@ -1,5 +1,4 @@
 using System.Text.Json;
-using System.Text.Json.Serialization;
 using OrleansPbft.Client;
 
 namespace OrleansPbft.Admin;
@@ -15,7 +14,7 @@ internal sealed record FailedWorkPage(FailedWorkDocument[] Work, string? Next = 
         PagedList.FetchAsync(
             silo,
             Path,
-            FailedWorkJson.Default.FailedWorkPage,
+            StatusJson.Default.FailedWorkPage,
             static page => (page.Work, page.Next),
             cancelled
         );
@@ -59,9 +58,9 @@ internal sealed record FailedWorkRequest(string[] Ids)
         List<FailedWorkResult> results = [];
         foreach (var page in Ids.Chunk(FailedWorkPage.Size))
         {
-            var body = JsonSerializer.SerializeToUtf8Bytes(new(page), FailedWorkJson.Default.FailedWorkRequest);
+            var body = JsonSerializer.SerializeToUtf8Bytes(new(page), StatusJson.Default.FailedWorkRequest);
             var answer = await SiloHttp.AskAsync(HttpMethod.Post, silo, path, body, cancelled);
-            results.AddRange(SiloHttp.Read(answer, FailedWorkJson.Default.FailedWorkAnswer, silo, path).Results);
+            results.AddRange(SiloHttp.Read(answer, StatusJson.Default.FailedWorkAnswer, silo, path).Results);
         }
 
         return results;
@@ -75,13 +74,3 @@ internal sealed record FailedWorkAnswer(FailedWorkResult[] Results);
 /// <param name="MissingVotes">How many more members must discard the work.</param>
 /// <param name="Error">Why nothing has changed; null if something has.</param>
 internal sealed record FailedWorkResult(string Id, bool HasEnded, int MissingVotes, string? Error = null);
-
-[JsonSourceGenerationOptions(
-    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
-    RespectNullableAnnotations = true,
-    RespectRequiredConstructorParameters = true
-)]
-[JsonSerializable(typeof(FailedWorkPage))]
-[JsonSerializable(typeof(FailedWorkRequest))]
-[JsonSerializable(typeof(FailedWorkAnswer))]
-internal sealed partial class FailedWorkJson : JsonSerializerContext;

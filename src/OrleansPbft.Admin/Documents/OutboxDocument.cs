@@ -1,5 +1,4 @@
 using System.Text.Json;
-using System.Text.Json.Serialization;
 using OrleansPbft.Client;
 
 namespace OrleansPbft.Admin;
@@ -20,7 +19,7 @@ internal sealed record OutboxDocument(OutboxRequestDocument[] Requests, string? 
         PagedList.FetchAsync(
             silo,
             Path,
-            OutboxJson.Default.OutboxDocument,
+            StatusJson.Default.OutboxDocument,
             static page => (page.Requests, page.Next),
             cancelled
         );
@@ -56,15 +55,9 @@ internal sealed record OutboxEndRequest(Guid[] Ids, string Reason)
         List<Guid> ended = [];
         foreach (var page in Ids.Chunk(OutboxDocument.PageSize))
         {
-            var body = JsonSerializer.SerializeToUtf8Bytes(
-                this with
-                {
-                    Ids = page,
-                },
-                OutboxJson.Default.OutboxEndRequest
-            );
+            var body = JsonSerializer.SerializeToUtf8Bytes(new(page, Reason), StatusJson.Default.OutboxEndRequest);
             var answer = await SiloHttp.AskAsync(HttpMethod.Post, silo, Path, body, cancelled);
-            ended.AddRange(SiloHttp.Read(answer, OutboxJson.Default.OutboxEndAnswer, silo, Path).Ended);
+            ended.AddRange(SiloHttp.Read(answer, StatusJson.Default.OutboxEndAnswer, silo, Path).Ended);
         }
 
         return ended;
@@ -74,13 +67,3 @@ internal sealed record OutboxEndRequest(Guid[] Ids, string Reason)
 /// <summary>The JSON that answers <c>POST /v1/outbox/end</c>.</summary>
 /// <param name="Ended">The ids of the requests that were waiting for the silo's member.</param>
 internal sealed record OutboxEndAnswer(Guid[] Ended);
-
-[JsonSourceGenerationOptions(
-    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
-    RespectNullableAnnotations = true,
-    RespectRequiredConstructorParameters = true
-)]
-[JsonSerializable(typeof(OutboxDocument))]
-[JsonSerializable(typeof(OutboxEndRequest))]
-[JsonSerializable(typeof(OutboxEndAnswer))]
-internal sealed partial class OutboxJson : JsonSerializerContext;

@@ -266,7 +266,7 @@ public sealed record ReplicaStatusDocument(
     }
 }
 
-/// <summary>Reads and writes the JSON of statuses.</summary>
+/// <summary>Reads and writes the JSON of statuses, sign-ins, failed work and the outbox.</summary>
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     RespectNullableAnnotations = true,
@@ -275,4 +275,12 @@ public sealed record ReplicaStatusDocument(
 [JsonSerializable(typeof(StatusDocument))]
 [JsonSerializable(typeof(ReplicaStatusDocument))]
 [JsonSerializable(typeof(MessageLogDocument))]
+[JsonSerializable(typeof(DashboardLink))]
+[JsonSerializable(typeof(DashboardSession))]
+[JsonSerializable(typeof(FailedWorkPage))]
+[JsonSerializable(typeof(FailedWorkRequest))]
+[JsonSerializable(typeof(FailedWorkAnswer))]
+[JsonSerializable(typeof(OutboxDocument))]
+[JsonSerializable(typeof(OutboxEndRequest))]
+[JsonSerializable(typeof(OutboxEndAnswer))]
 internal sealed partial class StatusJson : JsonSerializerContext;

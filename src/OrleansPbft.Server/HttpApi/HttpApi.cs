@@ -48,7 +48,6 @@ internal static class HttpApi
             json.SerializerOptions.TypeInfoResolverChain.Insert(1, StatusJson.Default);
             json.SerializerOptions.TypeInfoResolverChain.Insert(2, FaultJson.Default);
             json.SerializerOptions.TypeInfoResolverChain.Insert(3, TraceJson.Default);
-            json.SerializerOptions.TypeInfoResolverChain.Insert(4, DashboardJson.Default);
             json.SerializerOptions.Converters.Add(new PortableJsonConverter());
             json.SerializerOptions.DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull;
             // Reject unknown properties. Ignoring a misspelt "ifVersion" would turn a conditional write into an

@@ -20,7 +20,7 @@ internal static class SignInApi
     private static Task RedeemAsync(HttpContext context, SignInCodes codes, OperatorLog log)
     {
         if (codes.Redeem(Caller.BearerOf(context.Request)) is { } holder)
-            return context.Response.WriteAsJsonAsync(new(holder.Session), DashboardJson.Default.DashboardSession);
+            return context.Response.WriteAsJsonAsync(new(holder.Session), StatusJson.Default.DashboardSession);
         if (Caller.Of(context).HasWrongToken)
             log.Refuse(context);
         return RequestGuard.ChallengeAsync(context, "This link was already used, or has expired.");
