@@ -6,22 +6,20 @@ namespace OrleansPbft.Server;
 
 /// <summary>Offers the silo's own tokens to the programs of its account, for as long as the web server listens.</summary>
 internal sealed class TokenPublisher(HttpAccess access, IServer server, ILogger<OperatorLog> log)
-    : IHostedLifecycleService,
+    : LifecycleService,
         IDisposable
 {
     private readonly TaskCompletionSource _published = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private IDisposable? _file;
 
-    public Task StartingAsync(CancellationToken cancellationToken)
+    public override Task StartingAsync(CancellationToken cancellationToken)
     {
         access.Published = _published.Task;
         return Task.CompletedTask;
     }
 
-    public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
     // Only now are the addresses the silo's. The web server is the last service to start, and the first to stop.
-    public Task StartedAsync(CancellationToken cancellationToken)
+    public override Task StartedAsync(CancellationToken cancellationToken)
     {
         try
         {
@@ -36,15 +34,11 @@ internal sealed class TokenPublisher(HttpAccess access, IServer server, ILogger<
         return Task.CompletedTask;
     }
 
-    public Task StoppingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public Task StopAsync(CancellationToken cancellationToken)
+    public override Task StopAsync(CancellationToken cancellationToken)
     {
         Dispose();
         return Task.CompletedTask;
     }
-
-    public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     public void Dispose() => Interlocked.Exchange(ref _file, null)?.Dispose();
 
