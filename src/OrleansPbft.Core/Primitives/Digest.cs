@@ -5,7 +5,7 @@ using System.Security.Cryptography;
 namespace OrleansPbft;
 
 /// <summary>A digest: SHA-256, or BLAKE3 for the parts of a state. Its 32 bytes are compared by value, never by reference.</summary>
-internal readonly struct Digest : IEquatable<Digest>, IComparable<Digest>
+internal readonly record struct Digest : IComparable<Digest>
 {
     /// <summary>Length in bytes.</summary>
     internal const int Bytes = 32;
@@ -27,14 +27,6 @@ internal readonly struct Digest : IEquatable<Digest>, IComparable<Digest>
         _b = BinaryPrimitives.ReadUInt64BigEndian(bytes[8..]);
         _c = BinaryPrimitives.ReadUInt64BigEndian(bytes[16..]);
         _d = BinaryPrimitives.ReadUInt64BigEndian(bytes[24..]);
-    }
-
-    private Digest(ulong a, ulong b, ulong c, ulong d)
-    {
-        _a = a;
-        _b = b;
-        _c = c;
-        _d = d;
     }
 
     /// <summary>All zeroes. It stands for the absence of a digest, such as that of the empty state.</summary>
@@ -67,9 +59,6 @@ internal readonly struct Digest : IEquatable<Digest>, IComparable<Digest>
     public bool Equals(Digest other) => _a == other._a && _b == other._b && _c == other._c && _d == other._d;
 
     /// <inheritdoc/>
-    public override bool Equals(object? obj) => obj is Digest other && Equals(other);
-
-    /// <inheritdoc/>
     public override int GetHashCode() => _a.GetHashCode();
 
     /// <summary>Compares two digests byte by byte.</summary>
@@ -77,14 +66,6 @@ internal readonly struct Digest : IEquatable<Digest>, IComparable<Digest>
     /// A negative number if this digest sorts first, zero if both are equal, and otherwise a positive number.
     /// </returns>
     public int CompareTo(Digest other) => (_a, _b, _c, _d).CompareTo((other._a, other._b, other._c, other._d));
-
-    /// <summary>Compares two digests.</summary>
-    /// <returns>True if all 32 bytes are equal.</returns>
-    public static bool operator ==(Digest left, Digest right) => left.Equals(right);
-
-    /// <summary>Compares two digests.</summary>
-    /// <returns>True if any byte differs.</returns>
-    public static bool operator !=(Digest left, Digest right) => !left.Equals(right);
 
     /// <summary>Formats the whole digest.</summary>
     /// <returns>64 lowercase hexadecimal digits.</returns>

@@ -11,7 +11,7 @@ namespace OrleansPbft;
 /// A P-256 public key: its coordinates X ‖ Y, big-endian, 64 bytes. Compared by value. It need not be a point of the
 /// curve.
 /// </summary>
-internal readonly struct PublicKey : IEquatable<PublicKey>
+internal readonly record struct PublicKey
 {
     /// <summary>Length in bytes.</summary>
     internal const int Bytes = EnvelopeEncoding.KeyBytes;
@@ -94,18 +94,7 @@ internal readonly struct PublicKey : IEquatable<PublicKey>
     public bool Equals(PublicKey other) => _coordinates == other._coordinates;
 
     /// <inheritdoc/>
-    public override bool Equals(object? obj) => obj is PublicKey other && Equals(other);
-
-    /// <inheritdoc/>
     public override int GetHashCode() => _coordinates.GetHashCode();
-
-    /// <summary>Compares two keys.</summary>
-    /// <returns>True if all 64 bytes are equal.</returns>
-    public static bool operator ==(PublicKey left, PublicKey right) => left.Equals(right);
-
-    /// <summary>Compares two keys.</summary>
-    /// <returns>True if any byte differs.</returns>
-    public static bool operator !=(PublicKey left, PublicKey right) => !left.Equals(right);
 
     /// <summary>Formats the key so that <see cref="TryParse"/> can read it.</summary>
     /// <returns>128 lowercase hexadecimal digits.</returns>
