@@ -78,7 +78,7 @@ internal sealed class ClientContext
 internal sealed class ClientClock(TimeProvider time)
 {
     private readonly long _startTimestamp = time.GetTimestamp();
-    private readonly Instant _startTime = ToInstant(time.GetUtcNow());
+    private readonly Instant _startTime = Instant.Of(time.GetUtcNow());
 
     public TimeProvider Time => time;
 
@@ -89,8 +89,5 @@ internal sealed class ClientClock(TimeProvider time)
     /// The wall clock, which determines when a session expires. This clock keeps running while the machine is
     /// suspended.
     /// </summary>
-    public Instant WallTime => ToInstant(time.GetUtcNow());
-
-    private static Instant ToInstant(DateTimeOffset time) =>
-        new((time - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond);
+    public Instant WallTime => Instant.Of(time.GetUtcNow());
 }

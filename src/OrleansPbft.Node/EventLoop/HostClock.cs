@@ -4,24 +4,16 @@ namespace OrleansPbft.Node;
 /// The two clocks of a host. The steady clock is monotonic, starts at the current UTC time, and supplies the time for
 /// each step of a state machine. The wall clock is the system's UTC time, which can jump.
 /// </summary>
-internal sealed class HostClock
+internal sealed class HostClock(TimeProvider time)
 {
-    private readonly TimeProvider _time;
-    private readonly long _startTimestamp;
-    private readonly long _start; // microseconds
-
-    public HostClock(TimeProvider time)
-    {
-        _time = time;
-        _startTimestamp = time.GetTimestamp();
-        _start = WallNow.Microseconds;
-    }
+    private readonly long _startTimestamp = time.GetTimestamp();
+    private readonly long _start = Instant.Of(time.GetUtcNow()).Microseconds;
 
     /// <summary>The time of the steady (monotonic) clock.</summary>
-    public Instant Now => new(_start + (_time.GetElapsedTime(_startTimestamp).Ticks / TimeSpan.TicksPerMicrosecond));
+    public Instant Now => new(_start + (time.GetElapsedTime(_startTimestamp).Ticks / TimeSpan.TicksPerMicrosecond));
 
     /// <summary>The time of the wall clock, which an operator or time synchronization can change.</summary>
-    public Instant WallNow => new((_time.GetUtcNow() - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond);
+    public Instant WallNow => Instant.Of(time.GetUtcNow());
 
-    public TimeProvider Time => _time;
+    public TimeProvider Time => time;
 }

@@ -151,7 +151,7 @@ internal sealed class SessionKeyRing : IDisposable
     /// </summary>
     private OwnSessionKey Generate(long above)
     {
-        var microseconds = (_time.GetUtcNow() - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
+        var microseconds = Instant.Of(_time.GetUtcNow()).Microseconds;
         var generation = Math.Clamp(microseconds, Math.Min(above + 1, WireLimits.MaxNumber), WireLimits.MaxNumber);
         return new(Math.Max(1, generation), ECDiffieHellman.Create(ECCurve.NamedCurves.nistP256), _time.GetTimestamp());
     }
