@@ -3,18 +3,9 @@ namespace OrleansPbft.ClientConsole.Bench;
 /// <summary>
 /// Lets requests begin until the time is up, or until enough have begun. All clients of a run share it.
 /// </summary>
-internal sealed class BenchGate
+internal sealed class BenchGate(TimeProvider time, long end, long left)
 {
-    private readonly TimeProvider _time;
-    private readonly long _end;
-    private long _left;
-
-    private BenchGate(TimeProvider time, long end, long left)
-    {
-        _time = time;
-        _end = end;
-        _left = left;
-    }
+    private long _left = left;
 
     /// <summary>Makes a gate that is open for some time from now.</summary>
     public static BenchGate For(TimeSpan duration, TimeProvider time) =>
@@ -24,7 +15,7 @@ internal sealed class BenchGate
     public static BenchGate For(long requests, TimeProvider time) => new(time, long.MaxValue, requests);
 
     /// <summary>True if the time is up.</summary>
-    public bool IsOver => _time.GetTimestamp() >= _end;
+    public bool IsOver => time.GetTimestamp() >= end;
 
     /// <summary>Returns true if one more request may begin, and counts it.</summary>
     public bool TryEnter() => !IsOver && Interlocked.Decrement(ref _left) >= 0;

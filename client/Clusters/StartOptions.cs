@@ -8,41 +8,34 @@ using OrleansPbft.ClientConsole.Keys;
 namespace OrleansPbft.ClientConsole.Clusters;
 
 /// <summary>The command line of 'cluster start'.</summary>
-internal sealed class StartOptions
+internal sealed class StartOptions(Command command)
 {
     private const string FirstClient = "client";
 
-    private readonly Argument<DirectoryInfo> _folder;
-    private readonly Argument<string[]> _command;
-    private readonly Option<FileSystemInfo?> _project;
-    private readonly Option<bool> _orleans;
-    private readonly Option<string[]> _settings;
-    private readonly Option<int> _replicas;
-    private readonly Option<int> _port;
-    private readonly Option<int> _httpPort;
-    private readonly FoundingOptions _founding;
-
-    public StartOptions(Command command)
-    {
-        _folder = ClusterCommand.AddFolder(command);
-        _command = SiloProgram.AddArgument(command, "your own silo", ArgumentArity.ZeroOrMore);
-        _project = command.AddOption<FileSystemInfo?>(
-            "--project",
-            "path",
-            $"Build this project, and start it as the silo. A new cluster gets the values in its {ProjectDefaults.FileName}. By default the silo has the key-value store."
-        );
-        _orleans = command.AddFlag(
-            "--orleans",
-            "Make the silos one Orleans cluster instead of a federation. '--orleans false' overrides a project's default."
-        );
-        _settings = command.AddOption<string[]>(
-            "--setting",
-            "name=value",
-            "A setting of OrleansPbft for every silo, such as Pbft:FaultInjection:Enabled=true. It can be repeated."
-        );
-        (_replicas, _port, _httpPort) = KeysCommand.AddLayout(command);
-        _founding = new(command, isTrial: true);
-    }
+    private readonly Argument<DirectoryInfo> _folder = ClusterCommand.AddFolder(command);
+    private readonly Argument<string[]> _command = SiloProgram.AddArgument(
+        command,
+        "your own silo",
+        ArgumentArity.ZeroOrMore
+    );
+    private readonly Option<FileSystemInfo?> _project = command.AddOption<FileSystemInfo?>(
+        "--project",
+        "path",
+        $"Build this project, and start it as the silo. A new cluster gets the values in its {ProjectDefaults.FileName}. By default the silo has the key-value store."
+    );
+    private readonly Option<bool> _orleans = command.AddFlag(
+        "--orleans",
+        "Make the silos one Orleans cluster instead of a federation. '--orleans false' overrides a project's default."
+    );
+    private readonly Option<string[]> _settings = command.AddOption<string[]>(
+        "--setting",
+        "name=value",
+        "A setting of OrleansPbft for every silo, such as Pbft:FaultInjection:Enabled=true. It can be repeated."
+    );
+    private readonly (Option<int> Replicas, Option<int> Port, Option<int> HttpPort) _layout = KeysCommand.AddLayout(
+        command
+    );
+    private readonly FoundingOptions _founding = new(command, isTrial: true);
 
     /// <exception cref="UsageException">More than one folder precedes <c>--</c>.</exception>
     public ClusterFolder FolderOf(ParseResult parse) =>
@@ -92,7 +85,7 @@ internal sealed class StartOptions
     /// </summary>
     public string[] KeyOptionsIn(ParseResult parse)
     {
-        Option[] options = [_replicas, _port, _httpPort, .. _founding.Options];
+        Option[] options = [_layout.Replicas, _layout.Port, _layout.HttpPort, .. _founding.Options];
         return [.. options.Where(parse.Has).Select(static option => option.Name)];
     }
 
@@ -107,8 +100,8 @@ internal sealed class StartOptions
             || launch.Command.Any(static word => Path.GetFileName(word) == SiloBuild.StandardAssembly);
         FederationGenerator.MakeAll(
             cluster.Root,
-            KeysCommand.AddressesOf(parse.GetValue(_replicas), [], "127.0.0.1", parse.GetValue(_port)),
-            parse.GetValue(_httpPort),
+            KeysCommand.AddressesOf(parse.GetValue(_layout.Replicas), [], "127.0.0.1", parse.GetValue(_layout.Port)),
+            parse.GetValue(_layout.HttpPort),
             FirstClient,
             (members, clients) =>
                 _founding.Found(

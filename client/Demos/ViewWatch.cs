@@ -13,7 +13,6 @@ internal sealed class ViewWatch : IAsyncDisposable
     private readonly TimeProvider _time;
     private readonly long _began;
     private readonly Task _watching;
-    private ImmutableArray<Change> _changes = [];
 
     public ViewWatch(Uri endpoint, StatusDocument from, TimeProvider time)
     {
@@ -27,7 +26,7 @@ internal sealed class ViewWatch : IAsyncDisposable
     public sealed record Change(TimeSpan At, int Replica, string State, long View, bool IsSilent);
 
     /// <summary>The changes so far, oldest first.</summary>
-    public ImmutableArray<Change> Changes => _changes;
+    public ImmutableArray<Change> Changes { get; private set; } = [];
 
     /// <summary>Describes each change in a line.</summary>
     public static IEnumerable<string> Describe(IReadOnlyCollection<Change> changes) =>
@@ -73,7 +72,7 @@ internal sealed class ViewWatch : IAsyncDisposable
                 {
                     if (before.State == after.State && before.View == after.View)
                         continue;
-                    _changes = _changes.Add(
+                    Changes = Changes.Add(
                         new(_time.GetElapsedTime(_began), after.Id, after.State, after.View, after.Fault is not null)
                     );
                 }

@@ -10,46 +10,33 @@ namespace OrleansPbft.Server;
 /// silo's client key, and each has its own session. Clients from <see cref="OpenSession"/> do not go through a client
 /// grain.
 /// </summary>
-internal sealed class FederationConnector : IClientConnector, IAsyncDisposable
+internal sealed class FederationConnector(
+    ReplicaFolder folder,
+    CurrentEpoch epochs,
+    ReplicaLinks links,
+    MemberDialer dialer,
+    IOptions<PbftOptions> options,
+    TimeProvider time
+) : IClientConnector, IAsyncDisposable
 {
     /// <summary>How long connections must fail to be a <see cref="Problem"/>. A peer's restart takes less time.</summary>
     private static readonly TimeSpan Grace = TimeSpan.FromSeconds(20);
 
-    private readonly ReplicaLinks _links;
-    private readonly TimeProvider _time;
-    private readonly KeyPair _key;
-    private readonly PbftClientOptions _options;
-    private readonly Lazy<EpochFollower> _connection;
-    private readonly ConcurrentQueue<PbftClient> _sessions = [];
-    private long _workedAt;
-
-    public FederationConnector(
-        ReplicaFolder folder,
-        CurrentEpoch epochs,
-        ReplicaLinks links,
-        MemberDialer dialer,
-        IOptions<PbftOptions> options,
-        TimeProvider time
-    )
+    private readonly PbftClientOptions _options = new() { RequestTimeout = options.Value.ClientTimeout };
+    private readonly Lazy<EpochFollower> _connection = new(() =>
     {
-        _links = links;
-        _time = time;
-        _workedAt = time.GetTimestamp();
-        _key = folder.ClientKeys;
-        _options = new() { RequestTimeout = options.Value.ClientTimeout };
-        _connection = new(() =>
-        {
-            var connection = FederationTransport.Connect(
-                folder.File,
-                _key,
-                new() { Dial = dialer.DialAsync },
-                epochs.Cluster.Signatures,
-                time
-            );
-            epochs.Subscribe(connection);
-            return connection;
-        });
-    }
+        var connection = FederationTransport.Connect(
+            folder.File,
+            folder.ClientKeys,
+            new() { Dial = dialer.DialAsync },
+            epochs.Cluster.Signatures,
+            time
+        );
+        epochs.Subscribe(connection);
+        return connection;
+    });
+    private readonly ConcurrentQueue<PbftClient> _sessions = [];
+    private long _workedAt = time.GetTimestamp();
 
     /// <inheritdoc cref="Admin.ReplicaHealthDocument.ClientProblem"/>
     public string? Problem { get; private set; }
@@ -58,19 +45,19 @@ internal sealed class FederationConnector : IClientConnector, IAsyncDisposable
     public void Probe()
     {
         var failures = _connection.IsValueCreated
-            ? ((FederationTransport)_connection.Value.Transport).Retry(_links.Linked)
+            ? ((FederationTransport)_connection.Value.Transport).Retry(links.Linked)
             : [];
         if (failures is [])
-            _workedAt = _time.GetTimestamp();
-        Problem = _time.GetElapsedTime(_workedAt) < Grace ? null : string.Join(' ', failures);
+            _workedAt = time.GetTimestamp();
+        Problem = time.GetElapsedTime(_workedAt) < Grace ? null : string.Join(' ', failures);
     }
 
     public ConnectedClient Connect(KeyPair? key, ChannelWriter<ArrivedReply> mailbox) =>
-        new(_connection.Value.CreateClient(_key, _options with { IsInClientGrain = true }));
+        new(_connection.Value.CreateClient(folder.ClientKeys, _options with { IsInClientGrain = true }));
 
     public IPbftClient OpenSession(string name, KeyPair? key = null)
     {
-        var session = _connection.Value.CreateClient(_key, _options);
+        var session = _connection.Value.CreateClient(folder.ClientKeys, _options);
         _sessions.Enqueue(session);
         return session;
     }

@@ -13,7 +13,12 @@ namespace OrleansPbft.Server;
 /// server-sent events. The number of listeners is limited. There are no queues: each listener's stream reads the
 /// <see cref="ProtocolHistory"/> at its own pace. A listener that does not read is disconnected.
 /// </summary>
-internal sealed class EventStreams : IDisposable
+internal sealed class EventStreams(
+    SiloServices silo,
+    HttpOptions http,
+    TimeProvider time,
+    IHostApplicationLifetime lifetime
+) : IDisposable
 {
     // The most protocol events that are sent at a time.
     private const int MaxEventsAtOnce = 256;
@@ -24,42 +29,25 @@ internal sealed class EventStreams : IDisposable
     private static readonly TimeSpan LiveInterval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(10);
 
-    private readonly CurrentEpoch _epochs;
-    private readonly TimeProvider _time;
-    private readonly CancellationToken _stopping;
-    private readonly CachedResponse _status;
-    private readonly CachedResponse _live;
-    private readonly CachedResponse _trace; // empty if there is no trace yet
-    private readonly int _maxStreams;
+    private readonly CachedResponse _status = new(Interval, time, async () =>
+        Encode(await silo.ReadOperatorStatusAsync(lifetime.ApplicationStopping), StatusJson.Default.StatusDocument)
+    );
+    private readonly CachedResponse _live = new(LiveInterval, time, () =>
+        Task.FromResult(Encode(silo.History.Measure(), TraceJson.Default.LiveDocument))
+    );
+    private readonly CachedResponse _trace = new(Interval, time, () => // empty if there is no trace yet
+        Task.FromResult(
+            silo.History.FindNewest() is { } newest ? Encode(newest, TraceJson.Default.TraceSummaryDocument) : []
+        )
+    );
     private int _streams;
-
-    public EventStreams(SiloServices silo, HttpOptions http, TimeProvider time, IHostApplicationLifetime lifetime)
-    {
-        _epochs = silo.Epochs;
-        _time = time;
-        _stopping = lifetime.ApplicationStopping;
-        _maxStreams = http.MaxEventStreams;
-        _status = new(Interval, time, async () =>
-            Encode(await silo.ReadOperatorStatusAsync(_stopping), StatusJson.Default.StatusDocument)
-        );
-        _live = new(LiveInterval, time, () =>
-            Task.FromResult(Encode(History.Measure(), TraceJson.Default.LiveDocument))
-        );
-        _trace = new(Interval, time, () =>
-            Task.FromResult(
-                History.FindNewest() is { } newest ? Encode(newest, TraceJson.Default.TraceSummaryDocument) : []
-            )
-        );
-    }
-
-    private ProtocolHistory History => _epochs.Value.History;
 
     /// <summary>
     /// Admits a listener, who must call <see cref="Leave"/> at the end. Returns false if there are too many.
     /// </summary>
     public bool TryEnter()
     {
-        if (Interlocked.Increment(ref _streams) <= _maxStreams)
+        if (Interlocked.Increment(ref _streams) <= http.MaxEventStreams)
             return true;
         Leave();
         return false;
@@ -74,7 +62,7 @@ internal sealed class EventStreams : IDisposable
         return ProblemMapper.Answer(
             StatusCodes.Status429TooManyRequests,
             "busy",
-            $"There are already {_maxStreams} listeners, the most that Pbft:Http:MaxEventStreams allows. Close one, or try again after the time in Retry-After."
+            $"There are already {http.MaxEventStreams} listeners, the most that Pbft:Http:MaxEventStreams allows. Close one, or try again after the time in Retry-After."
         );
     }
 
@@ -86,13 +74,13 @@ internal sealed class EventStreams : IDisposable
     {
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(
             context.RequestAborted,
-            _stopping,
-            _epochs.Value.Ended
+            lifetime.ApplicationStopping,
+            silo.Epochs.Value.Ended
         );
         // Event numbers begin at 1 again after a restart, and in each epoch. A number above the newest event dates from
         // before that, so all events are new to the listener.
-        var listener = new Listener(after > History.LastEvent ? 0 : after);
-        using var timer = new PeriodicTimer(Interval, _time);
+        var listener = new Listener(after > silo.History.LastEvent ? 0 : after);
+        using var timer = new PeriodicTimer(Interval, time);
         try
         {
             do
@@ -121,13 +109,13 @@ internal sealed class EventStreams : IDisposable
 
     private async Task GatherAsync(Listener listener)
     {
-        var now = _time.GetTimestamp();
+        var now = time.GetTimestamp();
         var status = await _status.ReadAsync();
         if (!ReferenceEquals(status, listener.Status))
             listener.Add("status", listener.Status = status);
-        if (Listener.IsDue(ref listener.LiveAt, now, LiveInterval, _time))
+        if (Listener.IsDue(ref listener.LiveAt, now, LiveInterval, time))
             listener.Add("live", await _live.ReadAsync());
-        foreach (var what in History.EventsAfter(listener.Last, MaxEventsAtOnce))
+        foreach (var what in silo.History.EventsAfter(listener.Last, MaxEventsAtOnce))
         {
             listener.Add("protocol", Encode(what, TraceJson.Default.EventDocument), what.Id);
             listener.Last = what.Id;
