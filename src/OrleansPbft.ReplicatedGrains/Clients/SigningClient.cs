@@ -205,7 +205,8 @@ public sealed class SigningClient : IPbftClient
     {
         try
         {
-            return (await this.GetOutcomeAsync(id, cancellationToken: cancellationToken)).Status;
+            var call = GrainCall.GetOutcome(id);
+            return (await new GrainClient(this).ReadAsync<CallIdOutcome>(call, cancellationToken)).Status;
         }
         catch (PbftException) // the conflict is proven, and the caller must get it even without the detail
         {

@@ -51,6 +51,7 @@ internal sealed class FederationUnderTest
         _services = founding.AllServices.Split(',')[..^1]; // the configuration runs beside them, through its epochs
         Grains = new(Classes)
         {
+            Options = founding.Options,
             Cluster = founding.Membership.ClusterId,
             RoleAuthority = founding.RoleAuthority,
             ListedClients = Configuration.Clients,

@@ -54,6 +54,7 @@ internal sealed class GrainHost : IServiceThread, ICallMonitor
         var epoch = replica.File.Current;
         _service = new(_grains.ClassesOf(silo.Version), clock)
         {
+            Options = epoch.Options,
             Members = new([.. epoch.Members.Select(static member => member.Name)], epoch.Membership.Replicas),
         };
     }
