@@ -66,11 +66,14 @@ internal static class StoredRecords
             state.FindBytes(key) is { } bytes ? state.Decode(format, bytes) : default;
 
         /// <summary>Gets a record that must exist, because another row refers to it.</summary>
-        public T GetExisting<T>(RecordFormat<T> format, string key, string invariant)
+        public T GetExisting<T>(RecordFormat<T> format, string key, string invariant) =>
+            state.Decode(format, state.GetExistingBytes(key, invariant));
+
+        public ReadOnlyMemory<byte> GetExistingBytes(string key, string invariant)
         {
             var bytes = state.FindBytes(key);
             Invariant.Require(bytes is not null, invariant);
-            return state.Decode(format, bytes.Value);
+            return bytes.Value;
         }
 
         public IEnumerable<(string Key, T Value)> Range<T>(RecordFormat<T> format, string prefix) =>

@@ -76,12 +76,8 @@ internal readonly struct EventSegments(ServiceState state, string log)
         return new(new(reader.ReadInt64()), reader.ReadInt32(), reader.ReadInt32());
     }
 
-    private ReadOnlyMemory<byte> RowOf(long number)
-    {
-        var row = state.FindBytes(KeyOf(number));
-        Invariant.Require(row is not null, "the segments of a log have no gaps");
-        return row.Value;
-    }
+    private ReadOnlyMemory<byte> RowOf(long number) =>
+        state.GetExistingBytes(KeyOf(number), "the segments of a log have no gaps");
 
     private string KeyOf(long number) => string.Create(CultureInfo.InvariantCulture, $"{Prefix}{log}/{number:x12}");
 }

@@ -335,12 +335,8 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
     private long TimeOf(HistoryHeader header, long number) =>
         state.Decode(StoredEntry.Format, Load(header, number)).Time;
 
-    private ReadOnlyMemory<byte> Load(HistoryHeader header, long number)
-    {
-        var stored = state.FindBytes(KeyOf(header, number));
-        Invariant.Require(stored is not null, "a history has each entry that its header counts");
-        return stored.Value;
-    }
+    private ReadOnlyMemory<byte> Load(HistoryHeader header, long number) =>
+        state.GetExistingBytes(KeyOf(header, number), "a history has each entry that its header counts");
 
     private string EntriesOf(HistoryHeader header) =>
         string.Create(

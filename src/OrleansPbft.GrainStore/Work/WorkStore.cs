@@ -180,13 +180,7 @@ internal sealed class WorkStore(ServiceState state)
     {
         var id = IdOf(grain, name);
         if (state.Contains(id))
-            Cancel(
-                state.GetExisting(
-                    ScheduledWork.Format,
-                    ByTime + FairQueue.IdOf(state.Get(Formats.Int64, id), id),
-                    "a reminder is stored under its due time"
-                )
-            );
+            Cancel(LoadReminder(ByTime + FairQueue.IdOf(state.Get(Formats.Int64, id), id)));
     }
 
     /// <summary>Cancels a reminder of any grain of a type. Returns false if there is none.</summary>
@@ -224,7 +218,7 @@ internal sealed class WorkStore(ServiceState state)
             .ConvertAll(entry =>
             {
                 var key = ByTime + FairQueue.IdOf(entry.Value, entry.Key);
-                var work = state.GetExisting(ScheduledWork.Format, key, "a reminder is stored under its due time");
+                var work = LoadReminder(key);
                 copy?.Put(key, work);
                 return WaitingReminder.Of((Reminder)work);
             });
@@ -303,6 +297,9 @@ internal sealed class WorkStore(ServiceState state)
         head?.Due <= now.Microseconds
             ? state.GetExisting(ScheduledWork.Format, head.Key, "the work in a lane is stored")
             : null;
+
+    private ScheduledWork LoadReminder(string key) =>
+        state.GetExisting(ScheduledWork.Format, key, "a reminder is stored under its due time");
 
     private void Delete(string prefix, ScheduledWork work)
     {
