@@ -6,7 +6,7 @@ internal static class WorkFormat
     public static ScheduledWork Map(ref RecordCodec c, ScheduledWork? r)
     {
         var kind = c.Of("$type"u8, r is null ? null : KindOf(r));
-        var (grain, key, name, due) = (
+        Head head = new(
             c.Of("grain"u8, r?.Grain),
             c.Of("key"u8, r?.Key),
             c.Of("name"u8, r?.Name),
@@ -16,7 +16,6 @@ internal static class WorkFormat
         var postponements = c.Of("postponements"u8, r?.Postponements, Presence.Optional);
         var waitingSince = c.Of("waitingSince"u8, r?.WaitingSince, Formats.Int64OrNull, Presence.Optional);
         var hold = c.Of("hold"u8, r?.Hold, Presence.Optional);
-        Head head = new(grain, key, name, due);
         var work = kind switch
         {
             Reminder.Kind => Map(ref c, head, r as Reminder),

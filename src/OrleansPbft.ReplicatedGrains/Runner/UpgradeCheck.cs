@@ -17,7 +17,7 @@ internal static class UpgradeCheck
     )
     {
         consent ??= RemovalConsent.None;
-        var found = Run(classes, saved, options, begun: RemovalConsent.None, assumed: consent);
+        var found = Run(saved, () => Scan(classes, saved, options, begun: RemovalConsent.None, assumed: consent));
         return
         [
             .. found.Losses,
@@ -35,24 +35,18 @@ internal static class UpgradeCheck
         StateTable saved,
         ProtocolOptions options,
         RemovalConsent consent
-    ) => Run(classes, saved, options, consent, assumed: RemovalConsent.All);
+    ) => Run(saved, () => Scan(classes, saved, options, consent, assumed: RemovalConsent.All));
 
-    /// <param name="begun">The removals of types that the running replicas carry out, beyond what the state shows.</param>
-    /// <param name="assumed">The removals of types whose data need not be readable.</param>
-    private static UpgradePreview Run(
-        GrainClasses classes,
-        StateTable saved,
-        ProtocolOptions options,
-        RemovalConsent begun,
-        RemovalConsent assumed
-    )
+    private static UpgradePreview Run(StateTable saved, Func<UpgradePreview> scan)
     {
         var savepoint = saved.Save();
-        var found = GrainStack.Run(() => Scan(classes, saved, options, begun, assumed));
+        var found = GrainStack.Run(scan);
         saved.RollbackTo(savepoint);
         return found;
     }
 
+    /// <param name="begun">The removals of types that the running replicas carry out, beyond what the state shows.</param>
+    /// <param name="assumed">The removals of types whose data need not be readable.</param>
     private static UpgradePreview Scan(
         GrainClasses classes,
         StateTable saved,

@@ -102,18 +102,11 @@ internal struct ValueCopier(bool isSnapshot, long maxBytes = ValueCopier.MaxByte
 }
 
 /// <summary>The contents of a state at one moment, to detect that a read-only method changes the state.</summary>
-internal readonly struct ValueSnapshot
+internal readonly struct ValueSnapshot(Codec codec, object? copy, byte[]? bytes)
 {
-    private readonly Codec _codec;
-    private readonly object? _copy;
-    private readonly byte[]? _bytes; // if the value could not be copied
-
-    private ValueSnapshot(Codec codec, object? copy, byte[]? bytes)
-    {
-        _codec = codec;
-        _copy = copy;
-        _bytes = bytes;
-    }
+    private readonly Codec _codec = codec;
+    private readonly object? _copy = copy;
+    private readonly byte[]? _bytes = bytes; // if the value could not be copied
 
     /// <param name="copy">A copy of the value that nobody changes while the snapshot is in use.</param>
     public static ValueSnapshot Of(Codec codec, object? copy) => new(codec, copy, bytes: null);

@@ -76,7 +76,7 @@ internal sealed class IndexCatalog(IEnumerable<GrainIndex> declared)
         foreach (
             var store in _declared.Values.Select(index => Open(state, index)!).Where(store => LacksParts(store, format))
         )
-            store.SaveParts();
+            store.Save(store.Index.Parts);
     }
 
     private static bool LacksParts(IndexStore store, GrainFormat format) =>

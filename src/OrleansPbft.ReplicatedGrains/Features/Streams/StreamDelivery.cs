@@ -28,13 +28,10 @@ internal sealed class StreamDelivery(GrainActivation grain, StreamItem item) : I
                 : $"{grain.Path} has failed on the item at {item.Published} of the stream {_stream}, and will not get it again. {item.Error}"
         );
 
-    public static Task DeliverAsync(GrainActivation grain, StreamItem item) =>
-        new StreamDelivery(grain, item).DeliverAsync();
-
     public StreamSubscriptionHandle<T> Create<T>() =>
         new ReplicatedSubscription<T>(_stream, observer => _resumed = () => DeliverTo(observer));
 
-    private async Task DeliverAsync()
+    public async Task DeliverAsync()
     {
         var subscription = new Subscriptions(grain.Transaction.State).Find(_stream, grain.Path);
         if (subscription?.OnNext is null && grain.Instance is IStreamSubscriptionObserver observer)

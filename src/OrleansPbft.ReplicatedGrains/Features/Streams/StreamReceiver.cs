@@ -24,7 +24,7 @@ internal sealed class StreamReceiver(StreamItem item)
 
         if (item.Error is null && IsRetired(transaction.Classes))
             throw new OperationRejectedException($"Its publisher has retired the class {item.Type}.");
-        transaction.RunCallback(sender, grain => StreamDelivery.DeliverAsync(grain, item));
+        transaction.RunCallback(sender, grain => new StreamDelivery(grain, item).DeliverAsync());
     }
 
     public string? FindLoss(StoredStateCheck check) => check.FindLoss(item.Path, grain =>
