@@ -30,12 +30,7 @@ internal static class TraceMerge
             )
             .Where(item => !(item.Message.SentUs > lateAfter || item.Message.ArrivedUs > lateAfter))
             .GroupBy(static item => (item.Message.Kind, item.Message.From, item.Message.To))
-            .Select(group => Join([.. group], hosted, (now.UtcDateTime - start).TotalMicroseconds))
-            .OrderBy(static message => message.SentUs ?? message.ArrivedUs ?? long.MaxValue)
-            .ThenBy(static message => message.ArrivedUs ?? long.MaxValue)
-            .ThenBy(static message => message.Kind, StringComparer.Ordinal)
-            .ThenBy(static message => message.From)
-            .ThenBy(static message => message.To);
+            .Select(group => Join([.. group], hosted, (now.UtcDateTime - start).TotalMicroseconds));
         return latest with
         {
             Title = FindDisagreement(reports) is { } disagreement ? $"{latest.Title}; {disagreement}" : latest.Title,
@@ -52,7 +47,7 @@ internal static class TraceMerge
                     .Distinct()
                     .Count() >= Math.Min(latest.Quorum, hosted.Length),
             TraceId = reports.Select(static report => report.TraceId).FirstOrDefault(static id => id is not null),
-            Messages = [.. messages],
+            Messages = InOrder(messages),
             Phases =
             [
                 .. reports
@@ -81,6 +76,17 @@ internal static class TraceMerge
             ],
         };
     }
+
+    /// <summary>Sorts messages as a trace lists them.</summary>
+    public static TraceMessageDocument[] InOrder(IEnumerable<TraceMessageDocument> messages) =>
+        [
+            .. messages
+                .OrderBy(static message => message.SentUs ?? message.ArrivedUs ?? long.MaxValue)
+                .ThenBy(static message => message.ArrivedUs ?? long.MaxValue)
+                .ThenBy(static message => message.Kind, StringComparer.Ordinal)
+                .ThenBy(static message => message.From)
+                .ThenBy(static message => message.To),
+        ];
 
     /// <summary>Finds the report whose end is that of the whole trace; null if too few have ended.</summary>
     private static TraceDocument? FindDecisive(IReadOnlyList<TraceDocument> reports, DateTime start)

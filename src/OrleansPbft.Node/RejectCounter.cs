@@ -18,19 +18,13 @@ internal sealed class RejectCounter
 
     public void Count(DropReason reason) => Interlocked.Increment(ref _drops[(int)reason]);
 
-    public ImmutableDictionary<string, long> ByReason()
-    {
-        var counts = ImmutableDictionary.CreateBuilder<string, long>(StringComparer.Ordinal);
-        for (var i = 0; i < _rejects.Length; i++)
-            Add(RejectNames[i], Interlocked.Read(ref _rejects[i]));
-        for (var i = 0; i < _drops.Length; i++)
-            Add(DropNames[i], Interlocked.Read(ref _drops[i]));
-        return counts.ToImmutable();
+    public ImmutableDictionary<string, long> ByReason() =>
+        ByName(RejectNames, _rejects).AddRange(ByName(DropNames, _drops));
 
-        void Add(string reason, long count)
-        {
-            if (count > 0)
-                counts.Add(reason, count);
-        }
-    }
+    /// <summary>Pairs each count above zero with the name at its index.</summary>
+    public static ImmutableDictionary<string, long> ByName(string[] names, long[] counts) =>
+        names
+            .Select((name, index) => KeyValuePair.Create(name, Interlocked.Read(ref counts[index])))
+            .Where(static count => count.Value > 0)
+            .ToImmutableDictionary(StringComparer.Ordinal);
 }

@@ -153,7 +153,7 @@ internal sealed class ReplicaMonitor(
             {
                 Evidence = _evidence,
                 Rejected = _rejects.ByReason(),
-                Ignored = IgnoredByReason(),
+                Ignored = RejectCounter.ByName(IgnoreNames, _ignored),
             };
         }
     }
@@ -307,18 +307,6 @@ internal sealed class ReplicaMonitor(
             _divergence = new(what.Sequence.Value);
         else if (what.Kind == ProtocolEventKind.DifferenceFound)
             _divergence = new(what.Sequence.Value, Names: what.Detail);
-    }
-
-    private ImmutableDictionary<string, long> IgnoredByReason()
-    {
-        var counts = ImmutableDictionary.CreateBuilder<string, long>(StringComparer.Ordinal);
-        for (var i = 0; i < _ignored.Length; i++)
-        {
-            if (_ignored[i] > 0)
-                counts.Add(IgnoreNames[i], _ignored[i]);
-        }
-
-        return counts.ToImmutable();
     }
 
     /// <summary>

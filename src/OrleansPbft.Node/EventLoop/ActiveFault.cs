@@ -7,34 +7,27 @@ namespace OrleansPbft.Node;
 /// <summary>
 /// Applies an injected fault to the messages of one replica, until the fault is cleared or replaced. Thread-safe.
 /// </summary>
-internal sealed class ActiveFault
+internal sealed class ActiveFault(
+    ReplicaId self,
+    Behaviour behaviour,
+    Fault? fault,
+    IEnvelopeSink sink,
+    TimeProvider time
+)
 {
-    private readonly ReplicaId _self;
-    private readonly IEnvelopeSink _sink;
-    private readonly Behaviour _behaviour; // guarded by _gate
-    private readonly DelayQueue? _delays;
+    private readonly Behaviour _behaviour = behaviour; // guarded by _gate
+    private readonly DelayQueue? _delays = behaviour.Delay > TimeSpan.Zero ? new(behaviour.Delay, sink, time) : null;
     private readonly Lock _gate = new();
     private readonly List<PeerEnvelope> _toPeers = []; // guarded by _gate
     private readonly List<ClientEnvelope> _toClients = []; // guarded by _gate
 
-    public ActiveFault(ReplicaId self, Behaviour behaviour, Fault? fault, IEnvelopeSink sink, TimeProvider time)
-    {
-        Fault = fault;
-        _self = self;
-        _sink = sink;
-        _behaviour = behaviour;
-        IsPaused = behaviour.IsPaused;
-        if (behaviour.Delay > TimeSpan.Zero)
-            _delays = new(behaviour.Delay, sink, time);
-    }
-
     /// <summary>
     /// The fault's mode and argument, for display; null if the behaviour was set without a named fault.
     /// </summary>
-    public Fault? Fault { get; }
+    public Fault? Fault => fault;
 
     /// <summary>True if the fault pauses the replica's loop.</summary>
-    public bool IsPaused { get; }
+    public bool IsPaused { get; } = behaviour.IsPaused;
 
     /// <summary>How often the fault has made the replica deviate from correct behaviour.</summary>
     public long Acts
@@ -49,7 +42,7 @@ internal sealed class ActiveFault
     /// <summary>Shows an incoming envelope to the fault. Returns false if the envelope must be dropped.</summary>
     public bool Receives(in IncomingEnvelope envelope)
     {
-        if (envelope.Origin == _self.Index)
+        if (envelope.Origin == self.Index)
             return true; // the primary's own PRE-PREPARE, which no fault affects
         if (IsPaused)
             return false;
@@ -101,7 +94,7 @@ internal sealed class ActiveFault
             foreach (var (client, bytes) in _toClients)
             {
                 if (_delays is null)
-                    _sink.ToClient(client, bytes);
+                    sink.ToClient(client, bytes);
                 else
                     _delays.TryAdd(client, bytes);
             }
@@ -121,8 +114,8 @@ internal sealed class ActiveFault
     {
         foreach (var (to, bytes) in _toPeers)
         {
-            if (_delays is null || to == _self)
-                _sink.ToReplica(to, bytes, trace);
+            if (_delays is null || to == self)
+                sink.ToReplica(to, bytes, trace);
             else
                 _delays.TryAdd(to, bytes, trace);
         }

@@ -65,10 +65,8 @@ internal sealed record Fault
         [NotNullWhen(false)] out string? problem
     )
     {
-        text = (text ?? "").Trim();
-        var colon = text.IndexOf(':', StringComparison.Ordinal);
-        var name = colon < 0 ? text : text[..colon];
-        var argument = colon < 0 ? null : text[(colon + 1)..];
+        var parts = (text ?? "").Trim().Split(':', 2);
+        var (name, argument) = (parts[0], parts.ElementAtOrDefault(1));
         var index = Array.FindIndex(Names, known => known.Equals(name, StringComparison.OrdinalIgnoreCase));
         (fault, problem) = index < 0 ? (null, DescribeUnknown(name)) : Read((FaultMode)(index + 1), argument);
         return fault is not null;

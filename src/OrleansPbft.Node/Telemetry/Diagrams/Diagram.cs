@@ -30,16 +30,7 @@ internal sealed class Diagram(DiagramScope scope, TraceDocument head)
             Start = new Instant(start).ToDateTimeOffset().UtcDateTime,
             DurationUs = DurationOf(start, end),
             LateAfterUs = scope.EndedAt == 0 ? null : scope.LateAfter - start,
-            Messages =
-            [
-                .. Arrows
-                    .All.Select(arrow => Describe(arrow, start))
-                    .OrderBy(static message => message.SentUs ?? message.ArrivedUs ?? long.MaxValue)
-                    .ThenBy(static message => message.ArrivedUs ?? long.MaxValue)
-                    .ThenBy(static message => message.Kind, StringComparer.Ordinal)
-                    .ThenBy(static message => message.From)
-                    .ThenBy(static message => message.To),
-            ],
+            Messages = TraceMerge.InOrder(Arrows.All.Select(arrow => Describe(arrow, start))),
             Phases =
             [
                 .. _phases

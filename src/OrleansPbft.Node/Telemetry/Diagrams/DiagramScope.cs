@@ -72,9 +72,5 @@ internal sealed record DiagramScope(ClusterSize Cluster, ReplicaSet Hosted, long
     /// </summary>
     public static T MostCommon<T>(IEnumerable<T> values)
         where T : struct =>
-        values
-            .GroupBy(static value => value)
-            .OrderByDescending(static group => group.Count())
-            .Select(static group => group.Key)
-            .FirstOrDefault();
+        values.GroupBy(static value => value).MaxBy(static group => group.Count())?.Key ?? default;
 }

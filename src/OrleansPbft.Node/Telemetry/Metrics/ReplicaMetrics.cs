@@ -340,16 +340,13 @@ internal sealed class ReplicaMetrics(Meter meter) : IDisposable
         Meter.CreateObservableGauge(
             "pbft.outbox.waiting",
             () =>
-                replicas()
-                    .SelectMany(replica =>
-                        (replica.Health.Storage?.Outbox ?? Enumerable.Empty<KeyValuePair<string, int>>()).Select(
-                            member => new Measurement<long>(
-                                member.Value,
-                                ReplicaTags[replica.Replica],
-                                new("pbft.member.name", member.Key)
-                            )
-                        )
-                    ),
+                from replica in replicas()
+                from member in replica.Health.Storage?.Outbox ?? Enumerable.Empty<KeyValuePair<string, int>>()
+                select new Measurement<long>(
+                    member.Value,
+                    ReplicaTags[replica.Replica],
+                    new("pbft.member.name", member.Key)
+                ),
             "{request}",
             "Requests of the outbox that wait for a member, by pbft.member.name."
         );

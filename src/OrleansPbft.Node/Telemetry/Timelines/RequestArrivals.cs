@@ -23,10 +23,7 @@ internal struct RequestArrival
     public int RelayedTo;
 
     /// <summary>When the request first arrived, from any sender; 0 if it has not arrived.</summary>
-    public readonly long ArrivedAt =>
-        FromClientAt == 0 ? ForwardedAt
-        : ForwardedAt == 0 ? FromClientAt
-        : Math.Min(FromClientAt, ForwardedAt);
+    public readonly long ArrivedAt => DiagramScope.Earlier(FromClientAt, ForwardedAt);
 }
 
 /// <summary>

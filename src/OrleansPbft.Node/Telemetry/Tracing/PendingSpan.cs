@@ -25,14 +25,10 @@ internal sealed class PendingSpan(
     public string? Error { get; set; }
 
     /// <summary>Adds an event to the span.</summary>
-    public void Add(string what, Instant at, params ReadOnlySpan<(string Name, object Value)> tags)
+    public void Add(string what, Instant at, (string Name, object Value) tag)
     {
-        if (_events.Count >= MaxEvents)
-            return;
-        var collection = new ActivityTagsCollection();
-        foreach (var (key, value) in tags)
-            collection.Add(key, value);
-        _events.Add(new(what, at.ToDateTimeOffset(), collection));
+        if (_events.Count < MaxEvents)
+            _events.Add(new(what, at.ToDateTimeOffset(), new ActivityTagsCollection { [tag.Name] = tag.Value }));
     }
 
     /// <summary>Writes the span, if anybody records it.</summary>
