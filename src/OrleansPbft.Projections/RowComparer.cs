@@ -31,7 +31,7 @@ internal static class RowComparer
 
         foreach (var part in type.GetComplexProperties())
         {
-            if (FindDifference(part, part.IsCollection, part.ComplexType, written, stored) is { } name)
+            if (FindDifference(part, part.ComplexType, written, stored) is { } name)
                 return name;
         }
 
@@ -39,7 +39,7 @@ internal static class RowComparer
         {
             if (
                 owned is { ForeignKey.IsOwnership: true, IsOnDependent: false }
-                && FindDifference(owned, owned.IsCollection, owned.TargetEntityType, written, stored) is { } name
+                && FindDifference(owned, owned.TargetEntityType, written, stored) is { } name
             )
                 return name;
         }
@@ -50,16 +50,10 @@ internal static class RowComparer
     private static object? ValueOf(IPropertyBase property, object owner) => property.GetGetter().GetClrValue(owner);
 
     /// <remarks>The rows of an owned collection have no order.</remarks>
-    private static string? FindDifference(
-        IPropertyBase part,
-        bool isCollection,
-        ITypeBase type,
-        object written,
-        object stored
-    )
+    private static string? FindDifference(IPropertyBase part, ITypeBase type, object written, object stored)
     {
         var (left, right) = (ValueOf(part, written), ValueOf(part, stored));
-        if (isCollection)
+        if (part.IsCollection)
             return HaveSameItems(left as IEnumerable, right as IEnumerable, (a, b) =>
                 FindDifference(type, a!, b!) is null
             )
