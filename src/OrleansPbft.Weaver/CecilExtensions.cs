@@ -131,12 +131,8 @@ internal static class CecilExtensions
     {
         switch (type)
         {
-            case GenericParameter open:
-                var arguments =
-                    open.Type == GenericParameterType.Method
-                        ? call.TypeArguments()
-                        : call.DeclaringType.TypeArguments();
-                return open.Position < arguments.Count ? arguments[open.Position] : open;
+            case GenericParameter:
+                return type.At(call);
             case GenericInstanceType generic:
                 var closed = new GenericInstanceType(generic.ElementType.Close(call));
                 foreach (var argument in generic.GenericArguments)

@@ -191,13 +191,11 @@ internal sealed class StoredFieldRules
                 .Any(parameter => parameter.ParameterType.FullName == type.FullName);
     }
 
-    private static bool HasId(FieldDefinition field) => AttributesOf(field, "IdAttribute").Any();
-
     /// <summary>
-    /// Returns the attributes of a field, including those of the property or primary constructor parameter that the
-    /// field backs.
+    /// True if a field has an Id attribute, or if the property or primary constructor parameter that the field backs
+    /// has one.
     /// </summary>
-    private static IEnumerable<CustomAttribute> AttributesOf(FieldDefinition field, string name)
+    private static bool HasId(FieldDefinition field)
     {
         ICustomAttributeProvider[] declarations =
         [
@@ -205,9 +203,7 @@ internal sealed class StoredFieldRules
             .. field.DeclaringType.Properties.Where(property => field.Name == $"<{property.Name}>k__BackingField"),
             .. field.DeclaringType.InjectedParameters().Where(parameter => field.Name == $"<{parameter.Name}>P"),
         ];
-        return declarations
-            .SelectMany(static declaration => declaration.CustomAttributes)
-            .Where(attribute => attribute.AttributeType.Name == name);
+        return declarations.Any(static declaration => declaration.Has("IdAttribute"));
     }
 
     private static Violation RefuseAmbiguous(FieldDefinition field) =>
