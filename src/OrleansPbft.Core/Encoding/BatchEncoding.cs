@@ -68,9 +68,17 @@ internal static class BatchEncoding
     public static bool TryReadList(ref WireReader reader, int maxCount, out ImmutableArray<ReadOnlyMemory<byte>> items)
     {
         items = [];
-        if (!reader.TryReadLength(out var count) || count > Math.Min(maxCount, reader.Remaining / sizeof(uint)))
+        return reader.TryReadLength(out var count) && count <= maxCount && TryReadItems(ref reader, count, out items);
+    }
+
+    /// <summary>Reads the items of a list whose count the caller has read, as slices.</summary>
+    public static bool TryReadItems(ref WireReader reader, uint count, out ImmutableArray<ReadOnlyMemory<byte>> items)
+    {
+        items = [];
+        // Check the count before allocating, so that a short message cannot cause a large allocation.
+        if (count > (uint)(reader.Remaining / sizeof(uint)))
             return false;
-        var read = new ReadOnlyMemory<byte>[count];
+        var read = count == 0 ? [] : new ReadOnlyMemory<byte>[count];
         for (var i = 0; i < read.Length; i++)
         {
             if (!reader.TryReadLength(out var length) || !reader.TryReadBytes(length, out read[i]))
@@ -101,23 +109,15 @@ internal static class BatchEncoding
             return RejectReason.Malformed;
         if (count > (uint)limits.MaxBatchRequests)
             return RejectReason.TooLarge;
-        // Check the count before allocating, so that a short message cannot cause a large allocation.
-        if (count > (uint)(reader.Remaining / RequestHeaderBytes))
+        if (!TryReadItems(ref reader, count, out var read))
             return RejectReason.Malformed;
-
-        var read = new ReadOnlyMemory<byte>[count];
-        for (var i = 0; i < read.Length; i++)
-        {
-            if (!reader.TryReadLength(out var length) || !reader.TryReadBytes(length, out read[i]))
-                return RejectReason.Malformed;
-        }
 
         if (reader.Position - HeaderBytes - (read.Length * RequestHeaderBytes) > limits.MaxBatchRequestBytes)
             return RejectReason.TooLarge;
         if (reader.Remaining > 0 && BatchOutcome.TryRead(encoding[reader.Position..], limits.MaxDraftCalls) is null)
             return RejectReason.Malformed;
         timestamp = new(microseconds);
-        envelopes = ImmutableCollectionsMarshal.AsImmutableArray(read);
+        envelopes = read;
         return RejectReason.None;
     }
 

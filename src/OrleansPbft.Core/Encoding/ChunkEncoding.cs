@@ -16,13 +16,8 @@ internal static class ChunkEncoding
 
     public static int FetchBytes(int ids) => HeaderBytes + (ids * ChunkId.EncodedBytes) + sizeof(long) + sizeof(uint);
 
-    public static int ChunksBytes(Chunks chunks)
-    {
-        var bytes = HeaderBytes;
-        foreach (var chunk in chunks.Items)
-            bytes += MinItemBytes + chunk.Bytes.Length;
-        return bytes;
-    }
+    public static int ChunksBytes(Chunks chunks) =>
+        HeaderBytes + chunks.Items.Sum(static chunk => MinItemBytes + chunk.Bytes.Length);
 
     public static void Write(ref WireWriter writer, FetchChunks fetch)
     {
@@ -48,9 +43,9 @@ internal static class ChunkEncoding
     }
 
     /// <summary>Reads a FETCH-CHUNKS. The caller has verified the signature or MAC.</summary>
-    public static RejectReason TryRead(in EnvelopeFrame frame, WireLimits limits, out FetchChunks? fetch)
+    public static RejectReason TryReadFetch(in EnvelopeFrame frame, WireLimits limits, out Input input)
     {
-        fetch = null;
+        input = default;
         var reader = new WireReader(frame.Body);
         var reason = TryReadHeader(ref reader, limits, out var sequence, out var count);
         if (reason != RejectReason.None)
@@ -71,14 +66,15 @@ internal static class ChunkEncoding
             || reader.Remaining > 0
         )
             return RejectReason.Malformed;
-        fetch = new(sequence, ids.MoveToImmutable(), frame.Replica) { Since = new(since), Offset = offset };
+        FetchChunks fetch = new(sequence, ids.MoveToImmutable(), frame.Replica) { Since = new(since), Offset = offset };
+        input = Input.Of(fetch);
         return RejectReason.None;
     }
 
     /// <summary>Reads a CHUNKS. The caller has verified the signature or MAC.</summary>
-    public static RejectReason TryRead(in EnvelopeFrame frame, WireLimits limits, out Chunks? chunks)
+    public static RejectReason TryReadChunks(in EnvelopeFrame frame, WireLimits limits, out Input input)
     {
-        chunks = null;
+        input = default;
         var reader = new WireReader(frame.Body);
         var reason = TryReadHeader(ref reader, limits, out var sequence, out var count);
         if (reason != RejectReason.None)
@@ -103,7 +99,7 @@ internal static class ChunkEncoding
 
         if (reader.Remaining > 0)
             return RejectReason.Malformed;
-        chunks = new(sequence, items.MoveToImmutable(), frame.Replica);
+        input = Input.Of(new Chunks(sequence, items.MoveToImmutable(), frame.Replica));
         return RejectReason.None;
     }
 

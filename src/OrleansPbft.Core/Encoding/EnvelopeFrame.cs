@@ -99,7 +99,7 @@ internal readonly struct EnvelopeFrame
         var reason = TryReadSender(ref reader, out var replica, out var clientKey);
         if (reason != RejectReason.None)
             return reason;
-        reason = TryReadBody(ref reader, kind, limits, out var body);
+        reason = TryReadSized(ref reader, MessageEncoding.MaxBodyBytes(kind, limits), out var body);
         if (reason != RejectReason.None)
             return reason;
 
@@ -152,19 +152,14 @@ internal readonly struct EnvelopeFrame
         }
     }
 
-    private static RejectReason TryReadBody(
-        ref WireReader reader,
-        MessageKind kind,
-        WireLimits limits,
-        out ReadOnlyMemory<byte> body
-    )
+    private static RejectReason TryReadSized(ref WireReader reader, int maxBytes, out ReadOnlyMemory<byte> bytes)
     {
-        body = default;
+        bytes = default;
         if (!reader.TryReadLength(out var length))
             return RejectReason.Truncated;
-        if (length > (uint)MessageEncoding.MaxBodyBytes(kind, limits))
+        if (length > (uint)maxBytes)
             return RejectReason.TooLarge;
-        return reader.TryReadBytes(length, out body) ? RejectReason.None : RejectReason.Truncated;
+        return reader.TryReadBytes(length, out bytes) ? RejectReason.None : RejectReason.Truncated;
     }
 
     private static RejectReason TryReadTag(ref WireReader reader, ref EnvelopeFrame frame)
@@ -246,13 +241,8 @@ internal readonly struct EnvelopeFrame
     {
         if (!HasPayload(frame.Kind))
             return RejectReason.None;
-        if (!reader.TryReadLength(out var length))
-            return RejectReason.Truncated;
-        if (length > (uint)limits.MaxBatchEncodingBytes)
-            return RejectReason.TooLarge;
-        if (!reader.TryReadBytes(length, out var payload))
-            return RejectReason.Truncated;
+        var reason = TryReadSized(ref reader, limits.MaxBatchEncodingBytes, out var payload);
         frame = frame with { Payload = payload };
-        return RejectReason.None;
+        return reason;
     }
 }

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using System.Runtime.InteropServices;
 
 namespace OrleansPbft.Core;
 
@@ -135,13 +134,16 @@ internal static class MessageEncoding
                     input = Input.Of(new Vote((VotePhase)frame.Kind, view, sequence, digest, frame.Replica));
                 return reason;
             case MessageKind.Checkpoint:
-                return TryReadCheckpoint(frame, out input);
+                reason = TryReadBatchName(frame, out sequence, out digest);
+                if (reason == RejectReason.None)
+                    input = Input.Of(new Checkpoint(sequence, digest, frame.Replica) { Envelope = frame.Envelope });
+                return reason;
             case MessageKind.Status:
-                return TryReadStatus(frame, out input);
+                return AsInput(TryReadStatus(frame), out input);
             case MessageKind.Health:
-                return TryReadHealth(frame, out input);
+                return AsInput(TryReadHealth(frame), out input);
             case MessageKind.Suspect:
-                return TryReadSuspect(frame, out input);
+                return AsInput(TryReadSuspect(frame), out input);
             case MessageKind.FetchBatch:
                 reason = TryReadBatchName(frame, out sequence, out digest);
                 if (reason == RejectReason.None)
@@ -150,26 +152,18 @@ internal static class MessageEncoding
             case MessageKind.Endorsement:
                 return AsInput(Endorsement.TryRead(frame), out input);
             case MessageKind.FetchOutcomes:
-                return AsInput(
-                    TryReadBatchName(frame, out sequence, out digest) == RejectReason.None
-                        ? new FetchOutcomes(sequence, digest, frame.Replica)
-                        : null,
-                    out input
-                );
+                reason = TryReadBatchName(frame, out sequence, out digest);
+                if (reason == RejectReason.None)
+                    input = Input.Of(new FetchOutcomes(sequence, digest, frame.Replica));
+                return reason;
             case MessageKind.Outcomes:
                 return AsInput(FetchedOutcomes.TryRead(frame, limits), out input);
             case MessageKind.NullRequest:
                 return AsInput(NullRequest.TryRead(frame), out input);
             case MessageKind.FetchChunks:
-                reason = ChunkEncoding.TryRead(frame, limits, out FetchChunks? fetch);
-                if (reason == RejectReason.None)
-                    input = Input.Of(fetch!);
-                return reason;
+                return ChunkEncoding.TryReadFetch(frame, limits, out input);
             case MessageKind.Chunks:
-                reason = ChunkEncoding.TryRead(frame, limits, out Chunks? chunks);
-                if (reason == RejectReason.None)
-                    input = Input.Of(chunks!);
-                return reason;
+                return ChunkEncoding.TryReadChunks(frame, limits, out input);
             case MessageKind.Reply:
                 return TryReadReply(frame, limits, out input);
             case MessageKind.ReadReply:
@@ -197,7 +191,7 @@ internal static class MessageEncoding
         return ok && reader.Remaining == 0 ? RejectReason.None : RejectReason.Malformed;
     }
 
-    /// <summary>Reads the body of a FETCH-BATCH or a BATCH. The caller has verified the tag.</summary>
+    /// <summary>Reads the body of a FETCH-BATCH, a BATCH or a CHECKPOINT. The caller has verified the tag.</summary>
     public static RejectReason TryReadBatchName(in EnvelopeFrame frame, out SequenceNumber sequence, out Digest digest)
     {
         var reader = new WireReader(frame.Body);
@@ -307,41 +301,14 @@ internal static class MessageEncoding
         operations = [];
         if (count > (uint)limits.MaxOperationsPerRequest)
             return RejectReason.TooLarge;
-        // Check the count before allocating, so that a short message cannot cause a large allocation.
-        if (count > (uint)(reader.Remaining / OperationHeaderBytes))
+        if (!BatchEncoding.TryReadItems(ref reader, count, out var read) || reader.Remaining > 0)
             return RejectReason.Malformed;
-
-        var read = count == 0 ? [] : new ReadOnlyMemory<byte>[count];
-        for (var i = 0; i < read.Length; i++)
-        {
-            if (!reader.TryReadLength(out var length) || !reader.TryReadBytes(length, out read[i]))
-                return RejectReason.Malformed;
-        }
-
-        if (reader.Remaining > 0)
-            return RejectReason.Malformed;
-        operations = ImmutableCollectionsMarshal.AsImmutableArray(read);
+        operations = read;
         return RejectReason.None;
     }
 
-    private static RejectReason TryReadCheckpoint(in EnvelopeFrame frame, out Input input)
+    private static Status? TryReadStatus(in EnvelopeFrame frame)
     {
-        input = default;
-        var reader = new WireReader(frame.Body);
-        if (
-            !reader.TryReadNumber(min: 1, out var sequence)
-            || !reader.TryReadDigest(out var digest)
-            || reader.Remaining > 0
-        )
-            return RejectReason.Malformed;
-
-        input = Input.Of(new Checkpoint(new(sequence), digest, frame.Replica) { Envelope = frame.Envelope });
-        return RejectReason.None;
-    }
-
-    private static RejectReason TryReadStatus(in EnvelopeFrame frame, out Input input)
-    {
-        input = default;
         var reader = new WireReader(frame.Body);
         if (
             !reader.TryReadNumber(min: 0, out var view)
@@ -354,16 +321,14 @@ internal static class MessageEncoding
             || !reader.TryReadNumber(min: 0, out var open)
             || reader.Remaining > 0
         )
-            return RejectReason.Malformed;
+            return null;
 
         var status = new Status(new(view), active == 1, new(stableCheckpoint), new(lastExecuted), frame.Replica);
-        input = Input.Of(status with { ViewsGivenUp = givenUp, HighestOpen = new(open) });
-        return RejectReason.None;
+        return status with { ViewsGivenUp = givenUp, HighestOpen = new(open) };
     }
 
-    private static RejectReason TryReadHealth(in EnvelopeFrame frame, out Input input)
+    private static HealthMessage? TryReadHealth(in EnvelopeFrame frame)
     {
-        input = default;
         var reader = new WireReader(frame.Body);
         if (
             !reader.TryReadNumber(min: 0, out var view)
@@ -378,24 +343,20 @@ internal static class MessageEncoding
             || !reader.TryReadInt64(out var ahead)
             || reader.Remaining > 0
         )
-            return RejectReason.Malformed;
-        input = Input.Of(
-            new HealthMessage(new(view), new(lastExecuted), frame.Replica)
-            {
-                At = new(at),
-                Hears = new((ulong)hears),
-                SeesAhead = new((ulong)ahead),
-                Condition = (ReplicaCondition)condition,
-                IsStalled = stalled == 1,
-                FlushMicroseconds = flush,
-            }
-        );
-        return RejectReason.None;
+            return null;
+        return new(new(view), new(lastExecuted), frame.Replica)
+        {
+            At = new(at),
+            Hears = new((ulong)hears),
+            SeesAhead = new((ulong)ahead),
+            Condition = (ReplicaCondition)condition,
+            IsStalled = stalled == 1,
+            FlushMicroseconds = flush,
+        };
     }
 
-    private static RejectReason TryReadSuspect(in EnvelopeFrame frame, out Input input)
+    private static Suspect? TryReadSuspect(in EnvelopeFrame frame)
     {
-        input = default;
         var reader = new WireReader(frame.Body);
         if (
             !reader.TryReadNumber(min: 0, out var view)
@@ -404,9 +365,8 @@ internal static class MessageEncoding
             || final > 1
             || reader.Remaining > 0
         )
-            return RejectReason.Malformed;
-        input = Input.Of(new Suspect(new(view), frame.Replica) { At = new(at), IsFinal = final == 1 });
-        return RejectReason.None;
+            return null;
+        return new(new(view), frame.Replica) { At = new(at), IsFinal = final == 1 };
     }
 
     private static RejectReason TryReadReply(in EnvelopeFrame frame, WireLimits limits, out Input input)
