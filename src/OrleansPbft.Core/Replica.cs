@@ -13,6 +13,7 @@ namespace OrleansPbft.Core;
 internal sealed class Replica : IReplicaState
 {
     private readonly ReplicaContext _context;
+    private readonly ReplicatedState _state;
     private readonly Agreement _agreement;
     private readonly ViewChanger _viewChanger;
     private readonly Pacemaker _pacemaker;
@@ -43,6 +44,7 @@ internal sealed class Replica : IReplicaState
             throw new ArgumentException($"{self} is not one of {options.Cluster}.", nameof(self));
 
         _context = new(self, options, this);
+        _state = state;
         _agreement = new(_context);
         _agreement.Log.Truncate(options.Start.Sequence);
         _viewChanger = new(_context, _agreement);
@@ -95,10 +97,10 @@ internal sealed class Replica : IReplicaState
     public bool HasSavedState => _checkpointer.HasSavedState;
 
     /// <inheritdoc cref="ReplicatedState.Size"/>
-    public long StateSize => _executor.StateSize;
+    public long StateSize => _state.Size;
 
     /// <inheritdoc cref="ReplicatedState.Quota"/>
-    public MemberQuota? Quota => _executor.Quota;
+    public MemberQuota? Quota => _state.Quota;
 
     /// <inheritdoc cref="StateTransfer.IsDamaged"/>
     public bool IsStateDamaged => _stateTransfer.IsDamaged;
@@ -129,10 +131,10 @@ internal sealed class Replica : IReplicaState
     public int InFlight =>
         (int)Math.Max(0, _agreement.Log.HighestOpen.Value - SequenceNumber.Max(LastExecuted, StableCheckpoint).Value);
 
-    public int Sessions => _executor.Sessions;
+    public int Sessions => _state.Sessions;
 
     /// <inheritdoc cref="ReplicaSnapshot.AgreedTime"/>
-    public Instant AgreedTime => _executor.AgreedTime;
+    public Instant AgreedTime => _state.LastTimestamp;
 
     public ReplicaCondition Condition =>
         _checkpointer.IsSplit ? ReplicaCondition.Split
@@ -196,7 +198,7 @@ internal sealed class Replica : IReplicaState
 
     Reply? IReplicaState.FindReply(Request request) => _executor.FindReply(request);
 
-    bool IReplicaState.IsAllowed(ClientId client) => _executor.IsAllowed(client);
+    bool IReplicaState.IsAllowed(ClientId client) => _state.Allows(client);
 
     /// <summary>
     /// Restores the durable state after a restart, so that the replica never contradicts an earlier vote. The host
@@ -214,7 +216,7 @@ internal sealed class Replica : IReplicaState
         // Move the log window to the last stable checkpoint first. Votes within that window may precede its certificate
         // in the journal, and a log that was still at the epoch's start would drop them.
         var checkpoints = RecoveredCheckpoints.Read(records, _context.Options.Start);
-        var replay = _executor.BeginReplay(checkpoints);
+        var replay = new CommittedReplay(_state, checkpoints);
         _agreement.Log.Truncate(checkpoints.Stable.Sequence);
         foreach (var record in records)
         {
@@ -298,10 +300,10 @@ internal sealed class Replica : IReplicaState
     }
 
     /// <inheritdoc cref="ReplicatedState.IsBackground"/>
-    public bool IsBackground(ReadOnlyMemory<byte> operation) => _executor.IsBackground(operation);
+    public bool IsBackground(ReadOnlyMemory<byte> operation) => _state.IsBackground(operation);
 
     /// <inheritdoc cref="ReplicatedState.OrganisationOf"/>
-    public ClientId OrganisationOf(ClientId client) => _executor.OrganisationOf(client);
+    public ClientId OrganisationOf(ClientId client) => _state.OrganisationOf(client);
 
     /// <inheritdoc cref="LeaderUpdater.TryAcceptProposals"/>
     public bool TryAcceptProposals(ReadOnlySpan<Effect> effects) => _leader.TryAcceptProposals(effects);
@@ -325,7 +327,7 @@ internal sealed class Replica : IReplicaState
             InFlight,
             Sessions,
             _context.Accusations,
-            _executor.AgreedTime
+            AgreedTime
         );
 
     /// <summary>

@@ -11,20 +11,11 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state, Pr
 
     public SequenceNumber LastExecuted => state.LastExecuted;
 
-    public Instant AgreedTime => state.LastTimestamp;
-
     /// <inheritdoc cref="IReplicaState.HasEnded"/>
     public bool HasEnded => state.HasEnded;
 
-    public int Sessions => state.Sessions;
-
     /// <inheritdoc cref="ReplicatedState.IsLost"/>
     public bool IsStateLost => state.IsLost;
-
-    /// <inheritdoc cref="ReplicatedState.Size"/>
-    public long StateSize => state.Size;
-
-    public MemberQuota? Quota => state.Quota;
 
     /// <summary>Now, if a committed batch is ready but the scheduler has postponed it. Otherwise never.</summary>
     public override Instant NextDue =>
@@ -79,16 +70,6 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state, Pr
             return null;
         }
     }
-
-    public bool IsBackground(ReadOnlyMemory<byte> operation) => state.IsBackground(operation);
-
-    public ClientId OrganisationOf(ClientId client) => state.OrganisationOf(client);
-
-    /// <inheritdoc cref="IReplicaState.IsAllowed"/>
-    public bool IsAllowed(ClientId client) => state.Allows(client);
-
-    /// <inheritdoc cref="CommittedReplay(ReplicatedState, RecoveredCheckpoints)"/>
-    public CommittedReplay BeginReplay(RecoveredCheckpoints checkpoints) => new(state, checkpoints);
 
     /// <summary>
     /// Executes the next batch, if it is committed. Each call executes only one batch, so that the other components can
