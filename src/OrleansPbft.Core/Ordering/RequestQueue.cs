@@ -422,24 +422,16 @@ internal sealed class RequestQueue
         }
     }
 
-    private sealed class Queued
+    private sealed class Queued(Request request, Instant arrived)
     {
-        public Queued(Request request, Instant arrived)
-        {
-            Request = request;
-            Arrived = arrived;
-            ArrivalNode = new(this);
-            SessionNode = new(this);
-        }
+        public Request Request => request;
 
-        public Request Request { get; }
-
-        public Instant Arrived { get; }
+        public Instant Arrived => arrived;
 
         /// <summary>The request's node in the list of all waiting requests of its client.</summary>
-        public LinkedListNode<Queued> ArrivalNode { get; }
+        public LinkedListNode<Queued> ArrivalNode => field ??= new(this);
 
         /// <summary>The request's node in its session's queue.</summary>
-        public LinkedListNode<Queued> SessionNode { get; }
+        public LinkedListNode<Queued> SessionNode => field ??= new(this);
     }
 }

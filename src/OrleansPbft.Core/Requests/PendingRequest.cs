@@ -1,25 +1,18 @@
 namespace OrleansPbft.Core;
 
 /// <summary>A request that waits to be executed.</summary>
-internal sealed class PendingRequest
+internal sealed class PendingRequest(Request request, Instant arrived)
 {
-    public PendingRequest(Request request, Instant arrived)
-    {
-        (Request, Arrived) = (request, arrived);
-        ClientNode = new(this);
-        ForwardNode = new(this);
-    }
+    public Request Request => request;
 
-    public Request Request { get; }
-
-    public Instant Arrived { get; }
+    public Instant Arrived => arrived;
 
     /// <summary>When the request was last sent to the primary.</summary>
     public Instant ForwardedAt { get; set; }
 
     /// <summary>The request's node in the list of its client's pending requests.</summary>
-    public LinkedListNode<PendingRequest> ClientNode { get; }
+    public LinkedListNode<PendingRequest> ClientNode => field ??= new(this);
 
     /// <summary>The request's node in the <see cref="ForwardQueue"/>.</summary>
-    public LinkedListNode<PendingRequest> ForwardNode { get; }
+    public LinkedListNode<PendingRequest> ForwardNode => field ??= new(this);
 }

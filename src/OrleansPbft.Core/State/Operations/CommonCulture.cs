@@ -6,13 +6,8 @@ namespace OrleansPbft.Core;
 /// Runs a service under the invariant culture until it is disposed: what the service formats or compares must not
 /// depend on the host's settings.
 /// </summary>
-internal readonly ref struct CommonCulture : IDisposable
+internal readonly ref struct CommonCulture(CultureInfo hostCulture, CultureInfo hostUICulture) : IDisposable
 {
-    private readonly CultureInfo _culture;
-    private readonly CultureInfo _uiCulture;
-
-    private CommonCulture(CultureInfo culture, CultureInfo uiCulture) => (_culture, _uiCulture) = (culture, uiCulture);
-
     public static CommonCulture Enter()
     {
         var hosts = new CommonCulture(CultureInfo.CurrentCulture, CultureInfo.CurrentUICulture);
@@ -20,7 +15,7 @@ internal readonly ref struct CommonCulture : IDisposable
         return hosts;
     }
 
-    public void Dispose() => Set(_culture, _uiCulture);
+    public void Dispose() => Set(hostCulture, hostUICulture);
 
     private static void Set(CultureInfo culture, CultureInfo uiCulture)
     {

@@ -29,7 +29,7 @@ internal sealed class ScanCursor(EmptyRanges known, KeyRange keys, bool isDescen
 
         if (!rest.IsEmpty)
             yield return rest;
-        ReportRangeBefore(null);
+        ReportRange(keys, null);
     }
 
     /// <summary>Runs the whole scan over a source that yields its tombstones as removals.</summary>
@@ -52,7 +52,7 @@ internal sealed class ScanCursor(EmptyRanges known, KeyRange keys, bool isDescen
 
     public void OnRow(Row row)
     {
-        ReportRangeBefore(row);
+        ReportRange(keys, row);
         _lastRow = row;
         _tombstones = 0;
         _hasJumped = false;
@@ -68,8 +68,6 @@ internal sealed class ScanCursor(EmptyRanges known, KeyRange keys, bool isDescen
         if (_hasJumped || _tombstones >= EmptyRanges.MinTombstones)
             (_tombstones, _hasJumped) = (0, true);
     }
-
-    private void ReportRangeBefore(Row? next) => ReportRange(keys, next);
 
     /// <summary>Reports the keys from the last row up to the next, or else up to the end of <paramref name="part"/>.</summary>
     private void ReportRange(KeyRange part, Row? next)
