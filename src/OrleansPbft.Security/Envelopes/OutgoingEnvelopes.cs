@@ -28,10 +28,8 @@ internal sealed class OutgoingEnvelopes(
     private readonly OutgoingPack?[] _packs = new OutgoingPack?[cluster.Replicas];
 
     // One pack for each client process. Several processes may share a client's key, but each has its own session key.
-    private readonly Dictionary<(ClientId Client, long Generation), OutgoingPack> _toClients = [];
-
-    // The keys of _toClients, in the order of their first reply.
-    private readonly List<(ClientId Client, long Generation)> _clients = [];
+    // The packs are in the order of their first reply.
+    private readonly OrderedDictionary<(ClientId Client, long Generation), OutgoingPack> _toClients = [];
     private readonly Stack<OutgoingPack> _idle = new();
     private readonly List<Reply> _signedReplies = [];
     private readonly List<ReadReply> _signedReads = [];
@@ -169,15 +167,13 @@ internal sealed class OutgoingEnvelopes(
 
     private void FlushClients()
     {
-        foreach (var asker in _clients)
+        foreach (var (asker, pack) in _toClients)
         {
-            var pack = _toClients[asker];
             Flush(pack, SessionParty.Of(asker.Client), asker.Generation);
             if (_idle.Count < MaxIdlePacks)
                 _idle.Push(pack);
         }
 
-        _clients.Clear();
         _toClients.Clear();
     }
 
@@ -191,7 +187,6 @@ internal sealed class OutgoingEnvelopes(
             return null;
         var pack = _idle.TryPop(out var idle) ? idle : new();
         _toClients.Add((client, generation), pack);
-        _clients.Add((client, generation));
         return pack;
     }
 
