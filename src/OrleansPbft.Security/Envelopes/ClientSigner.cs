@@ -8,38 +8,24 @@ namespace OrleansPbft.Security;
 /// <summary>
 /// Authenticates the requests and reads of one client. Each is signed, and carries a MAC for each replica. Thread-safe.
 /// </summary>
-internal sealed class ClientSigner
+/// <param name="keyPair">The client's keys. The signer does not dispose them.</param>
+/// <param name="signatures">The process's cache of signatures, if replicas run in it, too.</param>
+/// <param name="sessions">The client's session keys; null to leave out the MACs.</param>
+internal sealed class ClientSigner(
+    ClusterId cluster,
+    KeyPair keyPair,
+    WireLimits limits,
+    SignatureCache? signatures = null,
+    SessionKeys? sessions = null
+)
 {
-    private readonly ClusterId _cluster;
-    private readonly WireLimits _limits;
-    private readonly EnvelopeSigner _signer;
-    private readonly SessionKeys? _sessions;
-    private readonly byte[] _publicKey = new byte[PublicKey.Bytes];
+    private readonly EnvelopeSigner _signer = new(keyPair, signatures);
+    private readonly byte[] _publicKey = keyPair.PublicKey.ToArray();
 
-    /// <summary>Creates a signer for one client of one cluster.</summary>
-    /// <param name="keyPair">The client's keys. The signer does not dispose them.</param>
-    /// <param name="signatures">The process's cache of signatures, if replicas run in it, too.</param>
-    /// <param name="sessions">The client's session keys; null to leave out the MACs.</param>
-    public ClientSigner(
-        ClusterId cluster,
-        KeyPair keyPair,
-        WireLimits limits,
-        SignatureCache? signatures = null,
-        SessionKeys? sessions = null
-    )
-    {
-        _sessions = sessions;
-        _cluster = cluster;
-        _limits = limits;
-        _signer = new(keyPair, signatures);
-        keyPair.PublicKey.CopyTo(_publicKey);
-        Client = keyPair.PublicKey.ClientId;
-    }
-
-    public ClientId Client { get; }
+    public ClientId Client { get; } = keyPair.PublicKey.ClientId;
 
     /// <summary>How many bytes the MACs take in each envelope.</summary>
-    public int AuthenticatorBytes => _sessions is null ? 0 : EnvelopeEncoding.AuthenticatorBytes(_limits.Replicas);
+    public int AuthenticatorBytes => sessions is null ? 0 : EnvelopeEncoding.AuthenticatorBytes(limits.Replicas);
 
     /// <summary>Authenticates a request of one or more operations.</summary>
     /// <param name="number">The request's number, 1 or more, in its session.</param>
@@ -72,13 +58,13 @@ internal sealed class ClientSigner
     /// </summary>
     public Request Renew(Request request)
     {
-        if (_sessions is null)
+        if (sessions is null)
             return request;
         var macs = request.Envelope.Length - AuthenticatorBytes;
-        if (_sessions.Generation == BinaryPrimitives.ReadInt64LittleEndian(request.Envelope.Span[macs..]))
+        if (sessions.Generation == BinaryPrimitives.ReadInt64LittleEndian(request.Envelope.Span[macs..]))
             return request;
         var envelope = request.Envelope.ToArray(); // a copy, because the old envelope may still be on its way
-        _sessions.WriteAuthenticator(
+        sessions.WriteAuthenticator(
             SigningHash.OfEnvelope(envelope.AsSpan(0, macs - EnvelopeEncoding.SignatureTagBytes)),
             envelope.AsSpan(macs)
         );
@@ -107,10 +93,10 @@ internal sealed class ClientSigner
     private byte[] Begin(MessageKind kind, scoped ReadOnlySpan<ReadOnlyMemory<byte>> operations, out WireWriter writer)
     {
         var name = kind == MessageKind.Read ? "read" : "request";
-        if ((operations.IsEmpty && kind != MessageKind.Read) || operations.Length > _limits.MaxOperationsPerRequest)
+        if ((operations.IsEmpty && kind != MessageKind.Read) || operations.Length > limits.MaxOperationsPerRequest)
         {
             throw new ArgumentException(
-                $"A {name} must contain 1 to {_limits.MaxOperationsPerRequest} operations, not {operations.Length}.",
+                $"A {name} must contain 1 to {limits.MaxOperationsPerRequest} operations, not {operations.Length}.",
                 nameof(operations)
             );
         }
@@ -123,10 +109,10 @@ internal sealed class ClientSigner
                 ? MessageEncoding.ReadEnvelopeBytes(operations.Length, operationBytes)
                 : MessageEncoding.RequestEnvelopeBytes(operations.Length, operationBytes);
         length += AuthenticatorBytes;
-        if (length > _limits.MaxRequestBytes)
+        if (length > limits.MaxRequestBytes)
         {
             throw new ArgumentException(
-                $"The {name} is {length} bytes long; at most {_limits.MaxRequestBytes} are allowed.",
+                $"The {name} is {length} bytes long; at most {limits.MaxRequestBytes} are allowed.",
                 nameof(operations)
             );
         }
@@ -134,14 +120,14 @@ internal sealed class ClientSigner
         var envelope = new byte[length];
         writer = new(envelope);
         var bodyBytes = envelope.Length - AuthenticatorBytes - EnvelopeEncoding.SignedBytes(kind);
-        EnvelopeEncoding.WriteHeader(ref writer, _cluster, _publicKey, bodyBytes, kind);
+        EnvelopeEncoding.WriteHeader(ref writer, cluster, _publicKey, bodyBytes, kind);
         return envelope;
     }
 
     private void Finish(Span<byte> envelope, ref WireWriter writer)
     {
-        var hash = _signer.Sign(envelope, ref writer, _sessions is null ? TagType.Signature : TagType.SignatureAndMacs);
-        _sessions?.WriteAuthenticator(hash, envelope[writer.Position..]);
+        var hash = _signer.Sign(envelope, ref writer, sessions is null ? TagType.Signature : TagType.SignatureAndMacs);
+        sessions?.WriteAuthenticator(hash, envelope[writer.Position..]);
     }
 
     private static ImmutableArray<ReadOnlyMemory<byte>> Slices(

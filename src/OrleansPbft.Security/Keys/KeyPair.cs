@@ -27,7 +27,7 @@ public sealed class KeyPair : IDisposable, ISigner
     private KeyPair(ECDsa key)
     {
         _parameters = key.ExportParameters(includePrivateParameters: true);
-        PublicKey = new([.. _parameters.Q.X!, .. _parameters.Q.Y!]);
+        PublicKey = PublicKey.Of(_parameters.Q);
         _keys = new(() => ECDsa.Create(_parameters), Environment.ProcessorCount);
         _keys.Return(key);
     }

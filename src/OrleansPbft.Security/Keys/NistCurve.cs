@@ -61,6 +61,9 @@ internal sealed class NistCurve
     public bool ContainsKey(ReadOnlySpan<byte> keyInfo) =>
         keyInfo.StartsWith(_keyInfoPrefix) && Contains(keyInfo[_keyInfoPrefix.Length..]);
 
+    /// <summary>Returns the SubjectPublicKeyInfo of a point X ‖ Y of this curve.</summary>
+    public byte[] KeyInfoOf(ReadOnlySpan<byte> point) => [.. _keyInfoPrefix, .. point];
+
     private static BigInteger TwoTo(int exponent) => BigInteger.One << exponent;
 
     private static BigInteger ReadNumber(ReadOnlySpan<byte> bytes) => new(bytes, isUnsigned: true, isBigEndian: true);

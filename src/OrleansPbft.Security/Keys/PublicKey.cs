@@ -58,6 +58,8 @@ internal readonly record struct PublicKey
         return ok;
     }
 
+    internal static PublicKey Of(ECPoint point) => new([.. point.X!, .. point.Y!]);
+
     /// <summary>Reads a SubjectPublicKeyInfo in PEM; null unless the text has exactly one key, which is on P-256.</summary>
     internal static PublicKey? TryFromPem(string pem)
     {
@@ -65,8 +67,8 @@ internal readonly record struct PublicKey
         try
         {
             imported.ImportFromPem(pem);
-            var point = imported.ExportParameters(includePrivateParameters: false).Q;
-            return new PublicKey([.. point.X!, .. point.Y!]) is var key && key.IsValid() ? key : null;
+            var key = Of(imported.ExportParameters(includePrivateParameters: false).Q);
+            return key.IsValid() ? key : null;
         }
         catch (Exception e) when (e is CryptographicException or ArgumentException or PlatformNotSupportedException)
         {
@@ -79,6 +81,13 @@ internal readonly record struct PublicKey
     /// <paramref name="destination"/> is shorter than 64 bytes.
     /// </exception>
     internal void CopyTo(Span<byte> destination) => _coordinates.CopyTo(destination);
+
+    internal byte[] ToArray()
+    {
+        var bytes = new byte[Bytes];
+        CopyTo(bytes);
+        return bytes;
+    }
 
     /// <summary>
     /// Returns true if the key is a canonically encoded point of the curve. Only such a key can verify signatures.
@@ -114,8 +123,7 @@ internal readonly record struct PublicKey
     {
         if (!IsValid())
             return null;
-        var bytes = new byte[Bytes];
-        CopyTo(bytes);
+        var bytes = ToArray();
         return create(
             new ECParameters
             {

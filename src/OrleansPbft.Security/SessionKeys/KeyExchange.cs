@@ -188,8 +188,7 @@ internal sealed class KeyExchange(
         var writer = new WireWriter(envelope);
         if (self.IsClient)
         {
-            var publicKey = new byte[PublicKey.Bytes];
-            keyPair.PublicKey.CopyTo(publicKey);
+            var publicKey = keyPair.PublicKey.ToArray();
             EnvelopeEncoding.WriteHeader(ref writer, cluster, publicKey, BodyBytes, MessageKind.SessionKey);
         }
         else

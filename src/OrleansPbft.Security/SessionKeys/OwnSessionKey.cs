@@ -6,28 +6,18 @@ namespace OrleansPbft.Security;
 /// A session key of this replica or client, with the MAC keys that were derived from it. Disposing it zeroes them all.
 /// Not thread-safe.
 /// </summary>
-internal sealed class OwnSessionKey : IDisposable
+/// <param name="secret">The Diffie-Hellman key, on P-256. It is disposed with this object.</param>
+/// <param name="createdAt">The current time, by the monotonic clock.</param>
+internal sealed class OwnSessionKey(long generation, ECDiffieHellman secret, long createdAt) : IDisposable
 {
-    private readonly ECDiffieHellman _secret;
+    private readonly ECDiffieHellman _secret = secret;
     private readonly Dictionary<(SessionParty Party, long Generation), PairKeys> _pairs = [];
 
-    /// <summary>Takes ownership of a Diffie-Hellman key.</summary>
-    /// <param name="secret">The key, on P-256. It is disposed with this object.</param>
-    /// <param name="createdAt">The current time, by the monotonic clock.</param>
-    public OwnSessionKey(long generation, ECDiffieHellman secret, long createdAt)
-    {
-        Generation = generation;
-        _secret = secret;
-        CreatedAt = createdAt;
-        var point = secret.ExportParameters(includePrivateParameters: false).Q;
-        PublicKey = new([.. point.X!, .. point.Y!]);
-    }
+    public long Generation { get; } = generation;
 
-    public long Generation { get; }
+    public PublicKey PublicKey { get; } = PublicKey.Of(secret.ExportParameters(includePrivateParameters: false).Q);
 
-    public PublicKey PublicKey { get; }
-
-    public long CreatedAt { get; }
+    public long CreatedAt { get; } = createdAt;
 
     /// <summary>
     /// When the key expires, by the monotonic clock. The time is set when a newer key replaces this key.

@@ -9,7 +9,7 @@ internal static class EcdsaSignature
 {
     private const int NumberBytes = 32;
 
-    private static readonly byte[] CurveOrder = Convert.FromHexString(
+    public static readonly byte[] CurveOrder = Convert.FromHexString(
         "FFFFFFFF00000000FFFFFFFFFFFFFFFFBCE6FAADA7179E84F3B9CAC2FC632551"
     );
 

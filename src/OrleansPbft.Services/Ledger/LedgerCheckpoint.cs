@@ -28,13 +28,7 @@ internal sealed record LedgerCheckpoint(string Origin, long Size, Digest Root)
 
     private static readonly SignatureVerifier Verifier = new(new(capacity: 1024), maxKeys: 2 * ClusterSize.MaxReplicas);
 
-    private static readonly byte[] KeyInfoPrefix = Convert.FromHexString(
-        "3059301306072a8648ce3d020106082a8648ce3d03010703420004"
-    );
-
-    private static readonly BigInteger CurveOrder = ToNumber(
-        Convert.FromHexString("ffffffff00000000ffffffffffffffffbce6faada7179e84f3b9cac2fc632551")
-    );
+    private static readonly BigInteger CurveOrder = ToNumber(EcdsaSignature.CurveOrder);
 
     /// <summary>The signatures with the names of their keys. None of them is verified.</summary>
     public ImmutableArray<(string Name, byte[] Bytes)> Signatures { get; init; } = [];
@@ -146,12 +140,7 @@ internal sealed record LedgerCheckpoint(string Origin, long Size, Digest Root)
 
     private static BigInteger ToNumber(ReadOnlySpan<byte> bytes) => new(bytes, isUnsigned: true, isBigEndian: true);
 
-    private static byte[] KeyInfoOf(PublicKey key)
-    {
-        byte[] info = [.. KeyInfoPrefix, .. new byte[PublicKey.Bytes]];
-        key.CopyTo(info.AsSpan(KeyInfoPrefix.Length));
-        return info;
-    }
+    private static byte[] KeyInfoOf(PublicKey key) => NistCurve.P256.KeyInfoOf(key.ToArray());
 
     private static byte[] IdOf(PublicKey key) => SHA256.HashData(KeyInfoOf(key))[..KeyIdBytes];
 }
