@@ -169,21 +169,7 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
     }
 
     /// <summary>False if the text has half a surrogate pair.</summary>
-    public static bool IsUnicode(string text)
-    {
-        var first = text.AsSpan().IndexOfAnyInRange('\uD800', '\uDFFF');
-        if (first < 0)
-            return true;
-        for (var i = first; i < text.Length; i++)
-        {
-            if (char.IsSurrogatePair(text, i))
-                i++;
-            else if (char.IsSurrogate(text[i]))
-                return false;
-        }
-
-        return true;
-    }
+    public static bool IsUnicode(string text) => Utf16.IsValid(text);
 
     private IEnumerable<Row> Entries(string prefix, string from, string? to = null, bool isDescending = false) =>
         store.Scan(

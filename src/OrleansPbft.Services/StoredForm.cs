@@ -242,12 +242,8 @@ internal static class StoredForm
         return reader.GetBytesFromBase64();
     }
 
-    private static int EndOfDigits(ReadOnlySpan<byte> text, int at)
-    {
-        while (at < text.Length && char.IsAsciiDigit((char)text[at]))
-            at++;
-        return at;
-    }
+    private static int EndOfDigits(ReadOnlySpan<byte> text, int at) =>
+        text[at..].IndexOfAnyExceptInRange((byte)'0', (byte)'9') is >= 0 and var digits ? at + digits : text.Length;
 
     /// <summary>Counts the values in each object and array, in the order in which those begin.</summary>
     private static List<int> CountChildren(ReadOnlySpan<byte> json)
