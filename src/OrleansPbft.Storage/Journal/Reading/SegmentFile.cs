@@ -3,14 +3,12 @@ namespace OrleansPbft.Storage;
 /// <summary>A segment, read into memory. Its records can only be read one after another, from the first on.</summary>
 internal sealed class SegmentFile(string name, SegmentHead head, byte[] bytes)
 {
-    private readonly byte[] _bytes = bytes;
-
     public string Name { get; } = name;
 
     public SegmentHead Head { get; } = head;
 
     /// <summary>True if the segment ends with a seal, which proves that the next segment was created.</summary>
-    public bool IsSealed => _bytes.AsSpan().EndsWith(Head.MakeSeal());
+    public bool IsSealed => bytes.AsSpan().EndsWith(Head.MakeSeal());
 
     /// <summary>Reads a whole segment file into memory.</summary>
     /// <exception cref="JournalDamagedException">The file has an invalid head, or the wrong length.</exception>
@@ -49,8 +47,8 @@ internal sealed class SegmentFile(string name, SegmentHead head, byte[] bytes)
     public byte[] CopyUpTo(long end, out long offset)
     {
         offset = SegmentHead.Bytes + Records(end).Sum(static record => record.Head.FrameBytes);
-        var copy = new byte[_bytes.Length];
-        _bytes.AsSpan(0, (int)offset).CopyTo(copy);
+        var copy = new byte[bytes.Length];
+        bytes.AsSpan(0, (int)offset).CopyTo(copy);
         return copy;
     }
 
@@ -65,9 +63,9 @@ internal sealed class SegmentFile(string name, SegmentHead head, byte[] bytes)
     public long DurableBehind(long offset)
     {
         var durable = 0L;
-        for (; offset + RecordHead.Bytes <= _bytes.Length; offset += 8)
+        for (; offset + RecordHead.Bytes <= bytes.Length; offset += 8)
         {
-            if (RecordHead.TryRead(_bytes.AsSpan((int)offset), Head.Nonce, out var head))
+            if (RecordHead.TryRead(bytes.AsSpan((int)offset), Head.Nonce, out var head))
                 durable = Math.Max(durable, head.Durable);
         }
 
@@ -75,8 +73,8 @@ internal sealed class SegmentFile(string name, SegmentHead head, byte[] bytes)
     }
 
     /// <summary>Returns true if the file has only zeroes from the offset to its end.</summary>
-    public bool IsBlankFrom(long offset) => !_bytes.AsSpan((int)offset).ContainsAnyExcept((byte)0);
+    public bool IsBlankFrom(long offset) => !bytes.AsSpan((int)offset).ContainsAnyExcept((byte)0);
 
     private bool TryRead(long offset, long number, out RecordHead head, out ReadOnlyMemory<byte> body) =>
-        RecordHead.TryReadFrame(_bytes, offset, Head.Nonce, out head, out body) && head.Number == number;
+        RecordHead.TryReadFrame(bytes, offset, Head.Nonce, out head, out body) && head.Number == number;
 }

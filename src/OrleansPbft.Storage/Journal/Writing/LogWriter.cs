@@ -55,20 +55,14 @@ internal sealed class LogWriter : IDisposable
             // again.
             if (layout.Segments is [.., var previous, _] && _next == last.First + last.Repeats)
                 allocator.Seal(previous.Segment, last.First);
-            var reopened = allocator.Reopen(last.Segment, FencingToken, _next);
-            _file = reopened.File;
-            _head = reopened.Head;
-            _offset = reopened.Offset;
+            (_file, _head, _offset) = allocator.Reopen(last.Segment, FencingToken, _next);
             _closedBytes = layout.Segments.Sum(static segment => segment.Length) - last.Length;
             _flushedOffset = _offset;
             _isMarked = summary.EndsWithMark;
         }
         else
         {
-            var created = allocator.Make(number: 1, FencingToken, _next, _views, bytes: 0);
-            _file = created.File;
-            _head = created.Head;
-            _offset = created.Offset;
+            (_file, _head, _offset) = allocator.Make(number: 1, FencingToken, _next, _views, bytes: 0);
             OnSegmentBegun();
         }
     }

@@ -41,7 +41,9 @@ internal sealed class SegmentAllocator(
         int bytes
     )
     {
-        var start = Begin(views, out var repeats);
+        var repeats = views.All().Count();
+        var repeatedBytes = views.All().Sum(static record => RecordHead.FrameBytesOf(record.Body.Length));
+        var start = new byte[SegmentHead.Bytes + repeatedBytes];
         var needed = start.Length + (long)bytes + SegmentHead.ReservedBytes;
         var length =
             needed <= options.SegmentBytes
@@ -124,19 +126,6 @@ internal sealed class SegmentAllocator(
         _spare.GetAwaiter().GetResult()?.Dispose(); // filling a file cannot be interrupted
         _spare = null;
         storage.DeleteUnneeded([FileNames.Unfinished(SpareName)], replica);
-    }
-
-    private static byte[] Begin(ViewRecords views, out int repeats)
-    {
-        var length = (long)SegmentHead.Bytes;
-        repeats = 0;
-        foreach (var (_, body) in views.All())
-        {
-            length += RecordHead.FrameBytesOf(body.Length);
-            repeats++;
-        }
-
-        return new byte[length];
     }
 
     private static void Fill(byte[] start, in SegmentHead head, ViewRecords views)
