@@ -5,6 +5,7 @@ using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Unicode;
 using MessagePack;
+using SerializerFoundation;
 
 namespace OrleansPbft.Services;
 
@@ -42,33 +43,29 @@ internal static class StoredForm
 
     /// <summary>True for the exceptions with which MessagePack's reader and this class refuse bytes.</summary>
     public static bool IsDamage(Exception failure) =>
-        failure
-            is EndOfStreamException
-                or MessagePackSerializationException
-                or OverflowException
-                or ArgumentOutOfRangeException;
+        failure is MessagePackSerializationException or ArgumentOutOfRangeException;
 
-    /// <inheritdoc cref="FromJson(ReadOnlySpan{byte}, IBufferWriter{byte})"/>
+    /// <inheritdoc cref="FromJson(ReadOnlySpan{byte}, MessagePackBuffer)"/>
     public static byte[] FromJson(ReadOnlySpan<byte> json)
     {
         using var buffer = MessagePackBuffer.Rent();
-        FromJson(json, buffer.Bytes);
+        FromJson(json, buffer);
         return buffer.Bytes.WrittenSpan.ToArray();
     }
 
     /// <summary>Converts one JSON value.</summary>
     /// <exception cref="JsonException">The text is not JSON.</exception>
     /// <exception cref="InvalidOperationException">An escape stands for half a surrogate pair.</exception>
-    public static void FromJson(ReadOnlySpan<byte> json, IBufferWriter<byte> stored) =>
+    public static void FromJson(ReadOnlySpan<byte> json, MessagePackBuffer stored) =>
         Convert(json, stored, JsonStyle.Plain);
 
     /// <summary>The inverse of <see cref="TryToExport"/>.</summary>
-    /// <inheritdoc cref="FromJson(ReadOnlySpan{byte}, IBufferWriter{byte})" path="/exception"/>
+    /// <inheritdoc cref="FromJson(ReadOnlySpan{byte}, MessagePackBuffer)" path="/exception"/>
     /// <exception cref="FormatException">Bytes are not in Base64.</exception>
     public static byte[] FromExport(ReadOnlySpan<byte> json)
     {
         using var buffer = MessagePackBuffer.Rent();
-        Convert(json, buffer.Bytes, JsonStyle.Export);
+        Convert(json, buffer, JsonStyle.Export);
         return buffer.Bytes.WrittenSpan.ToArray();
     }
 
@@ -94,56 +91,52 @@ internal static class StoredForm
         TryConvert(stored, JsonStyle.Export, int.MaxValue);
 
     /// <summary>Writes a number, which is given in the syntax of JSON.</summary>
-    public static void WriteNumber(ref MessagePackWriter writer, ReadOnlySpan<byte> text)
+    public static void WriteNumber(ref MessagePackBuffer.Output writer, ReadOnlySpan<byte> text)
     {
         if (text[0] != '-' && Utf8Parser.TryParse(text, out ulong positive, out var length) && length == text.Length)
-            writer.Write(positive);
+            writer.WriteUInt64(positive);
         else if (
             text[0] == '-'
             && Utf8Parser.TryParse(text, out long negative, out length)
             && length == text.Length
             && negative < 0
         )
-            writer.Write(negative);
+            writer.WriteInt64(negative);
         else
             WriteNumberText(ref writer, text);
     }
 
     /// <summary>Writes a number that is known to be no 64-bit integer.</summary>
-    public static void WriteNumberText(ref MessagePackWriter writer, ReadOnlySpan<byte> text)
+    public static void WriteNumberText(ref MessagePackBuffer.Output writer, ReadOnlySpan<byte> text)
     {
-        writer.WriteExtensionFormatHeader(new(NumberType, text.Length));
+        writer.WriteExtHeader(NumberType, text.Length);
         writer.WriteRaw(text);
     }
 
     /// <summary>Reads an extension, which must be a number.</summary>
-    public static ReadOnlySpan<byte> ReadNumberText(scoped ref MessagePackReader reader)
+    public static ReadOnlySpan<byte> ReadNumberText(scoped ref ReadOnlySpanReadBuffer reader)
     {
-        var header = reader.ReadExtensionFormatHeader();
-        var text = reader.ReadRaw(header.Length).FirstSpan;
-        return header.TypeCode == NumberType && IsNumber(text) ? text : throw Damaged();
+        var (type, length) = reader.ReadExtHeader();
+        var text = Take(ref reader, length);
+        return type == NumberType && IsNumber(text) ? text : throw Damaged();
     }
 
     /// <summary>Reads a string without checking its UTF-8.</summary>
-    public static ReadOnlySpan<byte> ReadUtf8(scoped ref MessagePackReader reader) =>
-        reader.TryReadStringSpan(out var text) ? text : throw Damaged();
+    public static ReadOnlySpan<byte> ReadUtf8(scoped ref ReadOnlySpanReadBuffer reader) =>
+        Take(ref reader, reader.ReadStringHeader());
 
-    public static ReadOnlySpan<byte> ReadBytes(scoped ref MessagePackReader reader) =>
-        (reader.ReadBytes() ?? throw Damaged()).FirstSpan;
+    public static ReadOnlySpan<byte> ReadBytes(scoped ref ReadOnlySpanReadBuffer reader) =>
+        Take(ref reader, reader.ReadBinHeader());
 
-    /// <summary>Skips a value of any depth, without recursion.</summary>
-    public static void Skip(ref MessagePackReader reader)
+    extension(ref ReadOnlySpanReadBuffer reader)
     {
-        for (var left = 1L; left > 0; left--)
-        {
-            var type = reader.NextMessagePackType;
-            if (type == MessagePackType.Array)
-                left += reader.ReadArrayHeader();
-            else if (type == MessagePackType.Map)
-                left += 2L * reader.ReadMapHeader();
-            else
-                reader.Skip();
-        }
+        public bool End => reader.BytesRemaining == 0;
+
+        public byte NextCode => reader.TryPeek(out var code) ? code : throw Damaged();
+
+        public MessagePackType NextMessagePackType => MessagePackCode.ToMessagePackType(reader.NextCode);
+
+        public bool IsNil => reader.NextCode == MessagePackCode.Nil;
     }
 
     /// <summary>Returns the key of a message without its label.</summary>
@@ -167,10 +160,17 @@ internal static class StoredForm
 
     public static MessagePackSerializationException Damaged() => new("The bytes are not in the stored form.");
 
-    private static void Convert(ReadOnlySpan<byte> json, IBufferWriter<byte> stored, JsonStyle style)
+    private static ReadOnlySpan<byte> Take(scoped ref ReadOnlySpanReadBuffer reader, int length)
+    {
+        var bytes = reader.GetUnreadSpan()[..length];
+        reader.Advance(length);
+        return bytes;
+    }
+
+    private static void Convert(ReadOnlySpan<byte> json, MessagePackBuffer stored, JsonStyle style)
     {
         var reader = new Utf8JsonReader(json);
-        var writer = new MessagePackWriter(stored);
+        ref var writer = ref stored.Bytes;
         List<int>? counts = null;
         for (var containers = 0; reader.Read(); )
         {
@@ -179,7 +179,7 @@ internal static class StoredForm
                 case JsonTokenType.StartObject:
                     var count = (counts ??= CountChildren(json))[containers++];
                     if (style == JsonStyle.Export && count == 1 && TryReadBytes(ref reader) is { } bytes)
-                        writer.Write(bytes);
+                        writer.WriteBinary(bytes);
                     else
                         writer.WriteMapHeader(count);
                     break;
@@ -191,7 +191,7 @@ internal static class StoredForm
                     writer.WriteString(key.Length > BytesKey.Length && IsLikeBytesKey(key) ? key[1..] : key);
                     break;
                 case JsonTokenType.String or JsonTokenType.PropertyName when reader.ValueIsEscaped:
-                    writer.Write(reader.GetString());
+                    writer.WriteString(reader.GetString());
                     break;
                 case JsonTokenType.String or JsonTokenType.PropertyName:
                     writer.WriteString(reader.ValueSpan);
@@ -200,7 +200,7 @@ internal static class StoredForm
                     WriteNumber(ref writer, reader.ValueSpan);
                     break;
                 case JsonTokenType.True or JsonTokenType.False:
-                    writer.Write(reader.GetBoolean());
+                    writer.WriteBoolean(reader.GetBoolean());
                     break;
                 case JsonTokenType.Null:
                     writer.WriteNil();
@@ -209,14 +209,12 @@ internal static class StoredForm
                     break; // MessagePack does not mark the end of a map or an array
             }
         }
-
-        writer.Flush();
     }
 
     private static byte[]? TryConvert(ReadOnlyMemory<byte> stored, JsonStyle style, int maxBytes)
     {
         using var buffer = JsonBuffer.Rent();
-        var reader = new MessagePackReader(stored);
+        var reader = new ReadOnlySpanReadBuffer(stored.Span);
         try
         {
             WriteJson(ref reader, buffer.Writer, style, maxBytes);
@@ -265,7 +263,7 @@ internal static class StoredForm
         return counts;
     }
 
-    private static void WriteJson(ref MessagePackReader reader, Utf8JsonWriter json, JsonStyle style, int maxBytes)
+    private static void WriteJson(ref ReadOnlySpanReadBuffer reader, Utf8JsonWriter json, JsonStyle style, int maxBytes)
     {
         switch (reader.NextMessagePackType)
         {
@@ -312,7 +310,7 @@ internal static class StoredForm
                 json.WriteBooleanValue(reader.ReadBoolean());
                 break;
             case MessagePackType.Nil:
-                reader.ReadNil();
+                reader.Skip();
                 json.WriteNullValue();
                 break;
             default:

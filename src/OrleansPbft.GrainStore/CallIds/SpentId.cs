@@ -1,5 +1,3 @@
-using MessagePack;
-
 namespace OrleansPbft.GrainStore;
 
 internal enum SpentIdKind
@@ -31,31 +29,23 @@ internal readonly record struct SpentId(
 
     public static SpentId Read(ReadOnlyMemory<byte> stored)
     {
-        var reader = new MessagePackReader(stored);
+        var reader = new ReadOnlySpanReadBuffer(stored.Span);
         var members = reader.ReadArrayHeader();
         var expiresAt = new Instant(reader.ReadInt64());
-        var digest = reader.ReadBytes()!.Value.First;
-        var (kind, result) = reader.NextMessagePackType switch
-        {
-            MessagePackType.Binary => (SpentIdKind.Failed, reader.ReadBytes()),
-            MessagePackType.Nil => (SpentIdKind.ResultDropped, reader.ReadBytes()),
-            _ => (SpentIdKind.Returned, reader.ReadStringSequence()),
-        };
+        var digest = Take(stored, ref reader, reader.ReadBinHeader());
+        var (kind, length) =
+            reader.TryReadNil() ? (SpentIdKind.ResultDropped, 0)
+            : reader.NextMessagePackType == MessagePackType.Binary ? (SpentIdKind.Failed, reader.ReadBinHeader())
+            : (SpentIdKind.Returned, reader.ReadStringHeader());
+        var result = Take(stored, ref reader, length);
         var room = reader.ReadString();
-        return new(
-            expiresAt,
-            digest,
-            result?.First ?? default,
-            room,
-            kind,
-            members > MinMembers ? reader.ReadString() : null
-        );
+        return new(expiresAt, digest, result, room, kind, members > MinMembers ? reader.ReadString() : null);
     }
 
     /// <summary>Reads <see cref="ExpiresAt"/>, for which the first part of a large value is enough.</summary>
     public static Instant ReadExpiry(ReadOnlyMemory<byte> stored)
     {
-        var reader = new MessagePackReader(stored);
+        var reader = new ReadOnlySpanReadBuffer(stored.Span);
         reader.ReadArrayHeader();
         return new(reader.ReadInt64());
     }
@@ -63,20 +53,24 @@ internal readonly record struct SpentId(
     public void Save(ServiceState state, string key)
     {
         using var buffer = MessagePackBuffer.Rent();
-        var writer = new MessagePackWriter(buffer.Bytes);
-        writer.WriteArrayHeader(SecondRoom is null ? MinMembers : MinMembers + 1);
-        writer.Write(ExpiresAt.Microseconds);
-        writer.Write(Digest.Span);
+        buffer.Bytes.WriteArrayHeader(SecondRoom is null ? MinMembers : MinMembers + 1);
+        buffer.Bytes.WriteInt64(ExpiresAt.Microseconds);
+        buffer.Bytes.WriteBinary(Digest.Span);
         if (Kind == SpentIdKind.ResultDropped)
-            writer.WriteNil();
+            buffer.Bytes.WriteNil();
         else if (Kind == SpentIdKind.Failed)
-            writer.Write(Result.Span);
+            buffer.Bytes.WriteBinary(Result.Span);
         else
-            writer.WriteString(Result.Span);
-        writer.Write(Room);
+            buffer.Bytes.WriteString(Result.Span);
+        buffer.Bytes.WriteString(Room);
         if (SecondRoom is not null)
-            writer.Write(SecondRoom);
-        writer.Flush();
+            buffer.Bytes.WriteString(SecondRoom);
         state.PutBytes(key, buffer.Bytes.WrittenSpan);
+    }
+
+    private static ReadOnlyMemory<byte> Take(ReadOnlyMemory<byte> stored, ref ReadOnlySpanReadBuffer reader, int length)
+    {
+        reader.Advance(length);
+        return stored.Slice((int)reader.BytesConsumed - length, length);
     }
 }

@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Runtime.CompilerServices;
-using MessagePack;
 
 namespace OrleansPbft.GrainStore;
 
@@ -26,7 +25,7 @@ internal static class Formats
             static (ref codec, value) =>
             {
                 if (codec.IsWriting)
-                    codec.Writer.Write(value);
+                    codec.Writer.WriteBoolean(value);
                 else
                     codec.Require(MessagePackType.Boolean);
                 return codec.IsWriting ? value : codec.Reader.ReadBoolean();
@@ -40,7 +39,7 @@ internal static class Formats
             static (ref codec, value) =>
             {
                 if (codec.IsWriting)
-                    codec.Writer.Write(value);
+                    codec.Writer.WriteBinary(value);
                 else
                     codec.Require(MessagePackType.Binary);
                 return value ?? StoredForm.ReadBytes(ref codec.Reader).ToArray();
@@ -159,7 +158,7 @@ internal static class Formats
 
         int Write(ref RecordCodec codec, int number)
         {
-            codec.Writer.Write(
+            codec.Writer.WriteString(
                 (uint)number >= (isFlags ? 1 << (names.Length - 1) : names.Length)
                     ? number.ToString(CultureInfo.InvariantCulture)
                 : isFlags && number != 0 ? string.Join(", ", names.Where((_, index) => (number & ValueAt(index)) != 0))
@@ -189,7 +188,7 @@ internal static class Formats
     private static long MapInteger(ref RecordCodec codec, long value)
     {
         if (codec.IsWriting)
-            codec.Writer.Write(value);
+            codec.Writer.WriteInt64(value);
         else if (codec.Reader.NextMessagePackType == MessagePackType.Extension) // such as -0, from an import
             return long.TryParse(
                 StoredForm.ReadNumberText(ref codec.Reader),
@@ -209,7 +208,7 @@ internal static class Formats
         if (value is null)
             codec.Require(MessagePackType.String);
         else if (ServiceState.IsUnicode(value))
-            codec.Writer.Write(value);
+            codec.Writer.WriteString(value);
         else
             throw new CodecException("is not valid Unicode, perhaps because a surrogate pair was cut.");
         return value ?? RecordCodec.ToText(StoredForm.ReadUtf8(ref codec.Reader));

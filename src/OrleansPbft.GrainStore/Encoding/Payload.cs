@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Runtime.InteropServices;
 
 namespace OrleansPbft.GrainStore;
@@ -14,20 +13,14 @@ internal readonly record struct Payload(byte[] Bytes)
             static (ref codec, value) =>
             {
                 if (codec.IsWriting)
-                {
                     codec.Writer.WriteRaw(value.Bytes);
-                    return value;
-                }
-
-                var start = codec.Reader.Position;
-                StoredForm.Skip(ref codec.Reader);
-                return new(codec.Reader.Sequence.Slice(start, codec.Reader.Position).ToArray());
+                return codec.IsWriting ? value : new(codec.Reader.ReadRaw());
             }
         );
 
     public static RecordFormat<Payload[]> ArrayFormat { get; } = Formats.ArrayOf(Format);
 
-    public static Payload Null { get; } = new([MessagePack.MessagePackCode.Nil]);
+    public static Payload Null { get; } = new([MessagePackCode.Nil]);
 
     /// <summary>The value of an event that a replica has sent.</summary>
     public static Payload Of(GrainEventDocument published) =>

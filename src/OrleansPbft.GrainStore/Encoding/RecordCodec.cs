@@ -1,7 +1,8 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Numerics;
 using System.Text;
 using System.Text.Unicode;
-using MessagePack;
+using SerializerFoundation.CodeAnalysis;
 
 namespace OrleansPbft.GrainStore;
 
@@ -25,31 +26,30 @@ internal enum Presence
 /// Each <c>Of</c> stands for the next member. It writes and returns the given value, or ignores that and returns the stored
 /// one. So a record lists its members once for both directions, and they cannot disagree.
 /// </remarks>
+[NonCopyable]
+[SuppressMessage("Design", "CA1001", Justification = "A reader of a span has nothing to dispose.")]
 internal ref struct RecordCodec
 {
     private const int MaxMembers = 64; // the bits of Level.Found
 
-    public MessagePackWriter Writer;
-    public MessagePackReader Reader;
+    public ReadOnlySpanReadBuffer Reader;
 
     private readonly MessagePackBuffer? _buffer;
-    private readonly ReadOnlyMemory<byte> _input;
+    private readonly ReadOnlySpan<byte> _input;
     private Level _level;
     private List<string>? _names; // collects them for an error
 
-    public RecordCodec(MessagePackBuffer output)
-    {
-        _buffer = output;
-        Writer = new(output.Bytes);
-    }
+    public RecordCodec(MessagePackBuffer output) => _buffer = output;
 
     public RecordCodec(ReadOnlyMemory<byte> input)
     {
-        _input = input;
-        Reader = new(input);
+        _input = input.Span;
+        Reader = new(_input);
     }
 
     public readonly bool IsWriting => _buffer is not null;
+
+    public readonly ref MessagePackBuffer.Output Writer => ref _buffer!.Bytes;
 
     public static string ToText(ReadOnlySpan<byte> utf8) =>
         Ascii.IsValid(utf8) ? Encoding.Latin1.GetString(utf8) // only widens the bytes
@@ -107,7 +107,7 @@ internal ref struct RecordCodec
     public void SkipRemoved(int members)
     {
         for (; !IsWriting && members > 0 && _level.Next < _level.Count; members--, _level.Next++)
-            StoredForm.Skip(ref Reader);
+            Reader.Skip();
     }
 
     /// <summary>Writes or reads the members of a record, as a map or as an array.</summary>
@@ -117,16 +117,15 @@ internal ref struct RecordCodec
         _level = new() { IsMap = isMap };
         if (_buffer is { } buffer)
         {
-            Writer.Flush();
             var start = buffer.Bytes.WrittenCount;
             members(ref this, record);
-            buffer.InsertHeader(ref Writer, start, _level.Count, isMap);
+            buffer.InsertHeader(start, _level.Count, isMap);
         }
         else
         {
             Require(isMap ? MessagePackType.Map : MessagePackType.Array);
             _level.Count = isMap ? Reader.ReadMapHeader() : Reader.ReadArrayHeader();
-            _level.Start = _input.Length - (int)(Reader.Sequence.Length - Reader.Consumed);
+            _level.Start = _input.Length - (int)Reader.BytesRemaining;
             record =
                 _level.Count <= MaxMembers
                     ? members(ref this, default)
@@ -141,7 +140,7 @@ internal ref struct RecordCodec
         return record!;
     }
 
-    public readonly void Require(MessagePackType type)
+    public void Require(MessagePackType type)
     {
         if (Reader.NextMessagePackType != type)
             throw new CodecException(Reader.IsNil ? "is null." : $"is not a valid {type}.");
@@ -182,7 +181,7 @@ internal ref struct RecordCodec
                 return true;
             }
 
-            StoredForm.Skip(ref Reader);
+            Reader.Skip();
         }
 
         return false;
@@ -198,7 +197,7 @@ internal ref struct RecordCodec
             var name = StoredForm.ReadUtf8(ref Reader);
             if ((_level.Found & (1UL << _level.Next)) == 0)
                 throw new CodecException($"has the unknown or repeated member '{ErrorText.Abridge(ToText(name))}'.");
-            StoredForm.Skip(ref Reader);
+            Reader.Skip();
         }
 
         if (_level.Lacking is { } member)

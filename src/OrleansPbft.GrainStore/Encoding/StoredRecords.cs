@@ -20,7 +20,6 @@ internal static class StoredRecords
             throw new OperationRejectedException($"A stored record cannot be kept: ${loss.Path} {loss.Message}");
         }
 
-        codec.Writer.Flush();
         return buffer.Bytes.WrittenCount <= ServiceState.MaxBytes
             ? buffer.Bytes.WrittenSpan.ToArray()
             : throw new OperationRejectedException($"A stored record takes more than {ServiceState.MaxBytes} bytes.");

@@ -1,5 +1,4 @@
 using System.Globalization;
-using MessagePack;
 
 namespace OrleansPbft.GrainStore;
 
@@ -20,11 +19,9 @@ internal readonly struct EventSegments(ServiceState state, string log)
         if (count > 0 && earlier.Length + stored.Length > maxBytes)
             return false;
         using var buffer = MessagePackBuffer.Rent();
-        var writer = new MessagePackWriter(buffer.Bytes);
-        writer.WriteArrayHeader(count + 1);
-        writer.WriteRaw(earlier.Span);
-        writer.WriteRaw(stored);
-        writer.Flush();
+        buffer.Bytes.WriteArrayHeader(count + 1);
+        buffer.Bytes.WriteRaw(earlier.Span);
+        buffer.Bytes.WriteRaw(stored);
         state.PutBytes(key, buffer.Bytes.WrittenSpan);
         return true;
     }
@@ -63,14 +60,14 @@ internal readonly struct EventSegments(ServiceState state, string log)
 
     private static (int Count, ReadOnlyMemory<byte> Events) Split(ReadOnlyMemory<byte> row)
     {
-        var reader = new MessagePackReader(row);
-        return (reader.ReadArrayHeader(), row[(int)reader.Consumed..]);
+        var reader = new ReadOnlySpanReadBuffer(row.Span);
+        return (reader.ReadArrayHeader(), row[(int)reader.BytesConsumed..]);
     }
 
     /// <summary>Reads only the position of a segment's first event.</summary>
     private EventPosition StartOf(long number)
     {
-        var reader = new MessagePackReader(Split(RowOf(number)).Events);
+        var reader = new ReadOnlySpanReadBuffer(Split(RowOf(number)).Events.Span);
         reader.ReadArrayHeader(); // of the event
         reader.ReadArrayHeader(); // of its position
         return new(new(reader.ReadInt64()), reader.ReadInt32(), reader.ReadInt32());

@@ -1,5 +1,4 @@
 using System.Globalization;
-using MessagePack;
 
 namespace OrleansPbft.GrainStore;
 
@@ -26,7 +25,7 @@ internal readonly record struct CollectionHeader(long Id, int Count, long Head)
     /// <exception cref="OperationRejectedException">The bytes are not a header.</exception>
     public static CollectionHeader Parse(ReadOnlyMemory<byte> bytes)
     {
-        var reader = new MessagePackReader(bytes);
+        var reader = new ReadOnlySpanReadBuffer(bytes.Span);
         try
         {
             return reader.ReadArrayHeader() == 3
@@ -52,12 +51,10 @@ internal readonly record struct CollectionHeader(long Id, int Count, long Head)
     public byte[] Encode()
     {
         using var buffer = MessagePackBuffer.Rent();
-        var writer = new MessagePackWriter(buffer.Bytes);
-        writer.WriteArrayHeader(3);
-        writer.Write(Id);
-        writer.Write(Count);
-        writer.Write(Head);
-        writer.Flush();
+        buffer.Bytes.WriteArrayHeader(3);
+        buffer.Bytes.WriteInt64(Id);
+        buffer.Bytes.WriteInt32(Count);
+        buffer.Bytes.WriteInt64(Head);
         return buffer.Bytes.WrittenSpan.ToArray();
     }
 

@@ -1,5 +1,3 @@
-using MessagePack;
-
 namespace OrleansPbft.GrainStore;
 
 /// <summary>
@@ -39,19 +37,19 @@ internal sealed class GrainRecord
             return;
         if (isCharged)
             CallBudget.Current?.ChargeEncoded(bytes.Length);
-        var reader = new MessagePackReader(bytes);
+        var reader = new ReadOnlySpanReadBuffer(bytes.Span);
         try
         {
             for (var left = reader.ReadMapHeader(); left > 0; left--)
             {
                 var name = StoredForm.ReadUtf8(ref reader);
-                var start = (int)reader.Consumed;
+                var start = (int)reader.BytesConsumed;
                 // Most records have one member. The last member ends with the record, which its codec will check.
                 if (left > 1)
-                    StoredForm.Skip(ref reader);
+                    reader.Skip();
                 Set(
                     name.SequenceEqual("$fields"u8) ? Fields : RecordCodec.ToText(name),
-                    bytes[start..(left > 1 ? (int)reader.Consumed : bytes.Length)]
+                    bytes[start..(left > 1 ? (int)reader.BytesConsumed : bytes.Length)]
                 );
             }
         }
@@ -215,15 +213,13 @@ internal sealed class GrainRecord
         MessagePackBuffer buffer
     )
     {
-        var writer = new MessagePackWriter(buffer.Bytes);
-        writer.WriteMapHeader(members.Count);
+        buffer.Bytes.WriteMapHeader(members.Count);
         foreach (var (name, bytes) in members)
         {
-            writer.Write(name);
-            writer.WriteRaw(bytes.Span);
+            buffer.Bytes.WriteString(name);
+            buffer.Bytes.WriteRaw(bytes.Span);
         }
 
-        writer.Flush();
         return buffer.Bytes.WrittenSpan;
     }
 

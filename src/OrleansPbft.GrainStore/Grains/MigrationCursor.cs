@@ -1,5 +1,3 @@
-using MessagePack;
-
 namespace OrleansPbft.GrainStore;
 
 /// <summary>Where the next page of a grain's migration begins. It is stored in the <see cref="GrainRecord"/>.</summary>
@@ -39,7 +37,7 @@ internal sealed record MigrationCursor(string Source, int Index = 0, string Key 
     /// <param name="size">0 for all elements that are left.</param>
     public (ReadOnlyMemory<byte> Page, MigrationCursor? Next) ReadElements(ReadOnlyMemory<byte> whole, int size)
     {
-        var reader = new MessagePackReader(whole);
+        var reader = new ReadOnlySpanReadBuffer(whole.Span);
         var isMap = reader.NextMessagePackType == MessagePackType.Map;
         if (!isMap && reader.NextMessagePackType != MessagePackType.Array)
             return (whole, null);
@@ -50,13 +48,13 @@ internal sealed record MigrationCursor(string Source, int Index = 0, string Key 
         {
             if (size > 0 && (elements.Count == size || bytes >= PageBytes))
                 return (Join(elements, isMap), this with { Index = index });
-            var start = (int)reader.Consumed;
+            var start = (int)reader.BytesConsumed;
             if (isMap)
-                StoredForm.Skip(ref reader);
-            StoredForm.Skip(ref reader);
+                reader.Skip();
+            reader.Skip();
             if (index < Index)
                 continue;
-            elements.Add(whole[start..(int)reader.Consumed]);
+            elements.Add(whole[start..(int)reader.BytesConsumed]);
             bytes += elements[^1].Length;
         }
 
@@ -66,14 +64,12 @@ internal sealed record MigrationCursor(string Source, int Index = 0, string Key 
     private static byte[] Join(List<ReadOnlyMemory<byte>> elements, bool isMap)
     {
         using var buffer = MessagePackBuffer.Rent();
-        var writer = new MessagePackWriter(buffer.Bytes);
         if (isMap)
-            writer.WriteMapHeader(elements.Count);
+            buffer.Bytes.WriteMapHeader(elements.Count);
         else
-            writer.WriteArrayHeader(elements.Count);
+            buffer.Bytes.WriteArrayHeader(elements.Count);
         foreach (var element in elements)
-            writer.WriteRaw(element.Span);
-        writer.Flush();
+            buffer.Bytes.WriteRaw(element.Span);
         return buffer.Bytes.WrittenSpan.ToArray();
     }
 }

@@ -1,5 +1,3 @@
-using MessagePack;
-
 namespace OrleansPbft.GrainStore;
 
 /// <summary>The rows of one index.</summary>

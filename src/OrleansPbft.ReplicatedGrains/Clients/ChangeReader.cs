@@ -1,4 +1,3 @@
-using System.Buffers;
 using MessagePack;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -134,7 +133,7 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
     {
         List<GrainChange> changes = [];
         missing = [];
-        var reader = new MessagePackReader(values);
+        var reader = new ReadOnlySpanReadBuffer(values);
         while (!reader.End)
         {
             var location = ValueLocation.Parse(reader.ReadString()!);
@@ -144,7 +143,7 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
                 if (reader.NextMessagePackType == MessagePackType.String)
                     changes.Add(new(source, location, new(Bytes: null, reader.ReadString())));
                 else if (reader.NextMessagePackType != MessagePackType.Boolean)
-                    changes.Add(new(source, location, new(reader.ReadBytes()?.ToArray())));
+                    changes.Add(new(source, location, new(reader.TryReadNil() ? null : reader.ReadBinary())));
                 else if (reader.ReadBoolean())
                     missing.Add((source, location));
             }

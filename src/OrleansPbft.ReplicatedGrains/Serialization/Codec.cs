@@ -126,7 +126,7 @@ internal abstract class Codec<T>(Type? type = null) : Codec(type ?? typeof(T))
     protected virtual T? ReadNull(ref ValueDecoder decoder)
     {
         decoder.Allocate(TokenBytes);
-        decoder.Pack.ReadNil();
+        decoder.Pack.TryReadNil();
         return default(T) is null ? default : throw new CodecException("is null.");
     }
 }

@@ -17,6 +17,7 @@ internal abstract class CollectionCodec<TCollection, TKey>(Type created) : Codec
 {
     /// <summary>
     /// Hashes with a secret key. Null for strings, which .NET protects itself, and for types that the library lacks.
+    /// MessagePack hands its comparers out only with a collection that it has read.
     /// </summary>
     private static readonly IEqualityComparer<TKey>? CollisionResistant = default(TKey)
         is int
@@ -26,7 +27,7 @@ internal abstract class CollectionCodec<TCollection, TKey>(Type created) : Codec
             or Guid
             or DateTime
             or DateTimeOffset
-        ? MessagePackSecurity.UntrustedData.GetEqualityComparer<TKey>()
+        ? MessagePackSerializer.Deserialize<HashSet<TKey>>([MessagePackCode.MinFixArray])!.Comparer
         : null;
 
     private readonly Type _created = created;
@@ -331,13 +332,13 @@ internal sealed class SequenceCodec<TCollection, T>(Type created, Codecs codecs)
     /// <summary>A query runs only once, and may have no end, so it is not counted first.</summary>
     private void WriteEnumerated(ref ValueEncoder encoder, IEnumerable<T> items)
     {
-        var (start, count) = (encoder.Flush(), 0);
+        var (start, count) = (encoder.Pack.WrittenCount, 0);
         List<int>? bounds = IsUnordered(items) ? [start] : null;
         foreach (var item in items)
         {
             encoder.RequireMemory(_elementBytes);
             WriteElement(ref encoder, item);
-            bounds?.Add(encoder.Flush());
+            bounds?.Add(encoder.Pack.WrittenCount);
             count++;
         }
 
@@ -392,7 +393,7 @@ internal sealed class DictionaryCodec<TCollection, TKey, TValue>(Type created, C
             keys is null || (IsPlain(value) && !typeof(TKey).IsEnum)
                 ? null
                 : new HashSet<string>(StringComparer.Ordinal);
-        var (start, count) = (encoder.Flush(), 0);
+        var (start, count) = (encoder.Pack.WrittenCount, 0);
         List<int>? bounds = IsUnordered(value) ? [start] : null;
         foreach (var entry in value)
         {
@@ -413,7 +414,7 @@ internal sealed class DictionaryCodec<TCollection, TKey, TValue>(Type created, C
             }
 
             encoder.Leave();
-            bounds?.Add(encoder.Flush());
+            bounds?.Add(encoder.Pack.WrittenCount);
             count++;
         }
 

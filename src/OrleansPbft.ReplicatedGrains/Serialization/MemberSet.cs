@@ -1,5 +1,5 @@
-using System.Buffers;
 using System.Text;
+using MessagePack;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -74,7 +74,7 @@ internal abstract class MemberSet
     /// <summary>
     /// Finds the member of a key that is not the expected one. The index is negative if the value is skipped.
     /// </summary>
-    protected int Find(in ValueDecoder decoder, ReadOnlySpan<byte> key, bool isDerived)
+    protected int Find(ref ValueDecoder decoder, ReadOnlySpan<byte> key, bool isDerived)
     {
         var name = RecordCodec.ToText(key);
         if (decoder.HasLabels && name.Split(':', 2) is [[StoredForm.LabelMark, .. var id], var labelled])
@@ -84,7 +84,7 @@ internal abstract class MemberSet
         if (_indexes.TryGetValue(name, out var index) && (!decoder.Reader.RequiresNames || Members[index].Name == name))
             return index;
         if (decoder.Reader.Retired is { } counts && Retired.Contains(name))
-            counts.Add(this, name, decoder.Pack.CreatePeekReader().ReadRaw().ToArray());
+            counts.Add(this, name, decoder.PeekRaw());
         // The type of a projection has only the members that its table needs.
         return (Retired.Contains(name) && !decoder.Reader.IsLiteral) || decoder.Use == ValueUse.Feed ? -1
             : decoder.Reader.SkipsUnknownMembers && name != Discriminator ? UnknownIndex
@@ -179,7 +179,7 @@ internal sealed class MemberSet<T>(IEnumerable<TypeMember> members, Codecs codec
         for (var left = decoder.Pack.ReadMapHeader(); left > 0; left--)
         {
             var key = decoder.ReadUtf8();
-            var index = next < keys.Length && key.SequenceEqual(keys[next]) ? next : Find(decoder, key, isDerived);
+            var index = next < keys.Length && key.SequenceEqual(keys[next]) ? next : Find(ref decoder, key, isDerived);
             if (index < 0)
             {
                 if (index == DiscriminatorIndex && ++discriminators > 1)
@@ -190,7 +190,7 @@ internal sealed class MemberSet<T>(IEnumerable<TypeMember> members, Codecs codec
                     (dropped ??= []).Add(
                         (RecordCodec.ToText(decoder.HasLabels ? StoredForm.WithoutLabel(key) : key), decoder.Pack.IsNil)
                     );
-                StoredForm.Skip(ref decoder.Pack);
+                decoder.Pack.Skip();
                 continue;
             }
 

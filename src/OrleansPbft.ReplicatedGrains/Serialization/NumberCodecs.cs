@@ -72,7 +72,7 @@ internal sealed class IntegerCodec<T> : NumberCodec<T>
     public override void WriteValue(ref ValueEncoder encoder, T value)
     {
         if (long.CreateSaturating(value) is > long.MinValue and < long.MaxValue and var number)
-            encoder.Pack.Write(number);
+            encoder.Pack.WriteInt64(number);
         else
             WriteText(ref encoder, value);
     }

@@ -211,12 +211,12 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
     /// <summary>Looks ahead for the name of a derived type. Returns null if the map has none.</summary>
     private IObjectCodec? FindDerived(ref ValueDecoder decoder)
     {
-        var ahead = decoder.Pack.CreatePeekReader();
+        var ahead = new ReadOnlySpanReadBuffer(decoder.Pack.GetUnreadSpan());
         for (var left = ahead.ReadMapHeader(); left > 0; left--)
         {
             if (!Ascii.Equals(StoredForm.ReadUtf8(ref ahead), MemberSet.Discriminator))
             {
-                StoredForm.Skip(ref ahead);
+                ahead.Skip();
                 continue;
             }
 

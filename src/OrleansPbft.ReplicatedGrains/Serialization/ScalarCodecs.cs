@@ -30,7 +30,7 @@ internal abstract class ScalarCodec<T> : Codec<T>
     {
         if (decoder.Next == MessagePackType.String)
             return Parse(decoder.Reader, decoder.ReadString());
-        return AcceptsNumbers(decoder) && decoder.ReadNumber() is [_, ..] digits
+        return AcceptsNumbers(ref decoder) && decoder.ReadNumber() is [_, ..] digits
             ? Parse(decoder.Reader, Encoding.ASCII.GetString(digits))
             : throw Mismatch();
     }
@@ -46,12 +46,12 @@ internal abstract class ScalarCodec<T> : Codec<T>
             ? EqualityComparer<T>.Default.Equals(snapshot, value)
             : (object?)snapshot == (object?)value;
 
-    protected virtual bool AcceptsNumbers(in ValueDecoder decoder) => false;
+    protected virtual bool AcceptsNumbers(ref ValueDecoder decoder) => false;
 }
 
 internal sealed class BooleanCodec : Codec<bool>
 {
-    public override void WriteValue(ref ValueEncoder encoder, bool value) => encoder.Pack.Write(value);
+    public override void WriteValue(ref ValueEncoder encoder, bool value) => encoder.Pack.WriteBoolean(value);
 
     public override bool ReadValue(ref ValueDecoder decoder) =>
         decoder.Next == MessagePackType.Boolean ? decoder.Pack.ReadBoolean() : throw Mismatch();
@@ -96,7 +96,7 @@ internal sealed class BytesCodec : Codec<byte[]>
         encoder.RequireSize(value.Length);
         if (value.Length > 0)
             encoder.Own(value);
-        encoder.Pack.Write(value);
+        encoder.Pack.WriteBinary(value);
     }
 
     public override byte[] ReadValue(ref ValueDecoder decoder)
@@ -196,7 +196,7 @@ internal sealed class BigIntegerCodec : ScalarCodec<BigInteger>
             ? value
             : copier.GiveUp<BigInteger>();
 
-    protected override bool AcceptsNumbers(in ValueDecoder decoder) => true;
+    protected override bool AcceptsNumbers(ref ValueDecoder decoder) => true;
 }
 
 internal interface IEnumCodec
@@ -268,7 +268,7 @@ internal sealed class EnumCodec<T> : ScalarCodec<T>, IEnumCodec
 
     // In a stored state, a number might mean another member in this version. In JSON it might too, because generated
     // clients know only the names, and number the members from 0.
-    protected override bool AcceptsNumbers(in ValueDecoder decoder) =>
+    protected override bool AcceptsNumbers(ref ValueDecoder decoder) =>
         !decoder.Reader.IsExact && decoder.Use != ValueUse.Json;
 
     private static ulong BitsOf(T value) =>

@@ -1,11 +1,15 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using System.Runtime.CompilerServices;
 using System.Text;
 using MessagePack;
+using SerializerFoundation.CodeAnalysis;
 
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>The input and the limits while one value is read. The input may be damaged or hostile.</summary>
+[NonCopyable]
+[SuppressMessage("Design", "CA1001", Justification = "A reader of a span has nothing to dispose.")]
 internal ref struct ValueDecoder(ValueReader reader, ReadOnlyMemory<byte> bytes, ValueUse use)
 {
     /// <summary>
@@ -13,7 +17,7 @@ internal ref struct ValueDecoder(ValueReader reader, ReadOnlyMemory<byte> bytes,
     /// </summary>
     private const int MaxUnchargedBytes = 16 << 10;
 
-    public MessagePackReader Pack = new(bytes);
+    public ReadOnlySpanReadBuffer Pack = new(bytes.Span);
 
     private long _charged;
     private int _depth;
@@ -70,6 +74,13 @@ internal ref struct ValueDecoder(ValueReader reader, ReadOnlyMemory<byte> bytes,
 
     /// <inheritdoc cref="StoredForm.ReadUtf8"/>
     public ReadOnlySpan<byte> ReadUtf8() => StoredForm.ReadUtf8(ref Pack);
+
+    /// <summary>Copies the next value without moving past it.</summary>
+    public byte[] PeekRaw()
+    {
+        var ahead = new ReadOnlySpanReadBuffer(Pack.GetUnreadSpan());
+        return ahead.ReadRaw();
+    }
 
     public string ReadString() => RecordCodec.ToText(ReadUtf8());
 

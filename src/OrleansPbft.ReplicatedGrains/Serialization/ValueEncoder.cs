@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using System.Runtime.InteropServices;
 using MessagePack;
 using OrleansPbft.ReplicatedGrains.CompilerServices;
 
@@ -36,12 +35,12 @@ internal ref struct ValueEncoder(MessagePackBuffer buffer, ValueUse use, ObjectO
     /// <summary>How deep a value may be. The JSON around an argument or a result has up to four more levels.</summary>
     public const int MaxDepth = ServiceJson.MaxDepth - 4;
 
-    public MessagePackWriter Pack = new(buffer.Bytes);
-
     private readonly long _maxBytes = use == ValueUse.Feed ? GrainPrices.MaxBytes : ServiceState.MaxBytes;
     private long _memoryLeft = IsChecked(use) ? GrainPrices.MaxStateMemory : long.MaxValue;
-    private long _leastBytes; // a lower bound, because the writer tells its position only when it is flushed
+    private long _leastBytes; // a lower bound, which grows before the bytes are written
     private int _depth;
+
+    public readonly ref MessagePackBuffer.Output Pack => ref Buffer.Bytes;
 
     public ValueUse Use { get; } = use;
 
@@ -74,15 +73,8 @@ internal ref struct ValueEncoder(MessagePackBuffer buffer, ValueUse use, ObjectO
     /// <summary>False for the uses that only pass on values which were checked when the application handed them over.</summary>
     public static bool IsChecked(ValueUse use) => use is not (ValueUse.Feed or ValueUse.Record);
 
-    /// <summary>Flushes the writer, and returns the number of bytes so far.</summary>
-    public int Flush()
-    {
-        Pack.Flush();
-        return Buffer.Bytes.WrittenCount;
-    }
-
-    /// <summary>Flushes the writer, and checks the exact size.</summary>
-    public void Finish() => RequireSize(Flush() - _leastBytes);
+    /// <summary>Checks the exact size.</summary>
+    public void Finish() => RequireSize(Pack.WrittenCount - _leastBytes);
 
     /// <summary>Goes one level down, to write members or elements.</summary>
     public void Enter()
@@ -94,14 +86,14 @@ internal ref struct ValueEncoder(MessagePackBuffer buffer, ValueUse use, ObjectO
     public void Leave() => _depth--;
 
     /// <inheritdoc cref="MessagePackBuffer.InsertHeader"/>
-    public void InsertHeader(int start, int count, bool isMap) => Buffer.InsertHeader(ref Pack, start, count, isMap);
+    public readonly void InsertHeader(int start, int count, bool isMap) => Buffer.InsertHeader(start, count, isMap);
 
     /// <summary>Sorts the elements that were written last, by their bytes.</summary>
-    /// <param name="bounds">What <see cref="Flush"/> returned before the first element, and after each element.</param>
+    /// <param name="bounds">How many bytes were written before the first element, and after each element.</param>
     public readonly void SortElements(List<int> bounds)
     {
         Costs.Sort(bounds.Count);
-        var target = MemoryMarshal.AsMemory(Buffer.Bytes.WrittenMemory).Span[bounds[0]..];
+        var target = Pack.WrittenSpan[bounds[0]..];
         var unsorted = target.ToArray();
         var elements = new ReadOnlyMemory<byte>[bounds.Count - 1];
         for (var i = 0; i < elements.Length; i++)
@@ -119,7 +111,7 @@ internal ref struct ValueEncoder(MessagePackBuffer buffer, ValueUse use, ObjectO
         RequireSize(text.Length);
         if (!ServiceState.IsUnicode(text))
             throw new CodecException("is not valid Unicode, perhaps because a surrogate pair was cut.");
-        Pack.Write(text);
+        Pack.WriteString(text);
     }
 
     public void WriteUtf8(ReadOnlySpan<byte> text)

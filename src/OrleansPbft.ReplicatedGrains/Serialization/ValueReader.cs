@@ -148,7 +148,7 @@ internal sealed record ValueReader(IGrainReferenceFactory? References, bool IsEx
         using var buffer = MessagePackBuffer.Rent();
         try
         {
-            StoredForm.FromJson(json, buffer.Bytes);
+            StoredForm.FromJson(json, buffer);
         }
         catch (InvalidOperationException)
         {

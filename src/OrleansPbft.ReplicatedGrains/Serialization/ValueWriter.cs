@@ -118,9 +118,9 @@ internal static class ValueWriter
         {
             // Reading the state was charged in full. Its longer keys must not keep a state out of the feed.
             if (use == ValueUse.Feed)
-                GrainMeter.ChargeLoaded(encoder.Flush());
+                GrainMeter.ChargeLoaded(buffer.Bytes.WrittenCount);
             else if (use != ValueUse.Record)
-                GrainMeter.ChargeEncoded(encoder.Flush());
+                GrainMeter.ChargeEncoded(buffer.Bytes.WrittenCount);
         }
     }
 }

@@ -247,19 +247,18 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
     private void Add(MessagePackBuffer page, ValueLocation location, ReadOnlyMemory<byte>? stored)
     {
         var record = Open(location, stored);
-        var writer = new MessagePackWriter(page.Bytes);
-        writer.Write(location.Text);
+        ref var writer = ref page.Bytes;
+        writer.WriteString(location.Text);
         for (var index = 0; index < sources.Length; index++)
         {
             var source = sources[index];
             if (!Includes(source, location))
                 continue;
-            writer.Write(index);
-            writer.Flush();
+            writer.WriteInt32(index);
             var room = MaxInlineBytes + Math.Min(0, PageBytes - page.Bytes.WrittenCount);
             if (stored is not null && FindRefusal(source, location) is { } refusal)
             {
-                writer.Write(refusal);
+                writer.WriteString(refusal);
                 continue;
             }
 
@@ -277,15 +276,13 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
                 : source.IsHistory ? HistoryOf(source).Read(location, member)
                 : _view.ToFeed(source, location.Grain, member);
             if (value.Problem is not null)
-                writer.Write(value.Problem);
+                writer.WriteString(value.Problem);
             else if (value.Bytes is { } bytes && bytes.Length <= room)
-                writer.Write(bytes);
+                writer.WriteBinary(bytes);
             else if (mayFit && value.Bytes is null)
                 writer.WriteNil();
             else
-                writer.Write(true);
+                writer.WriteBoolean(true);
         }
-
-        writer.Flush();
     }
 }

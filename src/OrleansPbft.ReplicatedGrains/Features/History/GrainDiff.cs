@@ -92,14 +92,14 @@ internal sealed class GrainDiff(GrainActivation grain)
     {
         if (TypeOf(stored) != MessagePackType.Map)
             return [];
-        var reader = new MessagePackReader(stored);
+        var reader = new ReadOnlySpanReadBuffer(stored.Span);
         var members = new (string, ReadOnlyMemory<byte>)[reader.ReadMapHeader()];
         for (var i = 0; i < members.Length; i++)
         {
             var name = reader.ReadString()!;
-            var start = (int)reader.Consumed;
-            StoredForm.Skip(ref reader);
-            members[i] = (name, stored[start..(int)reader.Consumed]);
+            var start = (int)reader.BytesConsumed;
+            reader.Skip();
+            members[i] = (name, stored[start..(int)reader.BytesConsumed]);
         }
 
         return members;
@@ -117,8 +117,9 @@ internal sealed class GrainDiff(GrainActivation grain)
     }
 
     private static string? DerivedTypeOf((string Name, ReadOnlyMemory<byte> Bytes)[] members) =>
-        Find(members, MemberSet.Discriminator) is var name && TypeOf(name) == MessagePackType.String
-            ? new MessagePackReader(name).ReadString()
+        MessagePackPrimitives.TryReadString(Find(members, MemberSet.Discriminator).Span, out var name, out _)
+        == DecodeResult.Success
+            ? name
             : null;
 
     private static StrongBox<bool> FindIds(Codec root) =>
