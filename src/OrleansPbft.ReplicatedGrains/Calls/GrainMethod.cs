@@ -15,7 +15,6 @@ internal sealed class GrainMethod
     private readonly MethodInvoker _invoker;
     private readonly ParameterInfo[] _parameters; // without the cancellation token, which is not sent
     private readonly Codec[] _arguments;
-    private readonly Codec? _result;
     private readonly bool[] _isNeverNull;
     private readonly bool _takesToken;
     private StrongBox<bool>? _takesObservers; // another thread could see half of a bool?
@@ -31,7 +30,7 @@ internal sealed class GrainMethod
         _takesToken = parameters is [.., var last] && last.ParameterType == typeof(CancellationToken);
         _parameters = _takesToken ? parameters[..^1] : parameters;
         _arguments = Array.ConvertAll(_parameters, parameter => codecs.Of(parameter.ParameterType));
-        _result = ReturnType.Result is { } result ? codecs.Of(result) : null;
+        Result = ReturnType.Result is { } result ? codecs.Of(result) : null;
         _isNeverNull = Array.ConvertAll(_parameters, static parameter =>
             new NullabilityInfoContext().Create(parameter).WriteState == NullabilityState.NotNull
         );
@@ -98,7 +97,7 @@ internal sealed class GrainMethod
     private NullCheck?[] NullChecks => field ??= [.. _parameters.Zip(_arguments, NullCheck.Of)];
 
     /// <summary>The codec of the result; null if the method has no result.</summary>
-    public Codec? Result => _result;
+    public Codec? Result { get; }
 
     public MethodContract Contract =>
         new(
@@ -110,7 +109,7 @@ internal sealed class GrainMethod
                     parameter.HasDefaultValue
                 )),
             ],
-            _result is null ? "" : TypeNames.Describe(_result.Type),
+            Result is null ? "" : TypeNames.Describe(Result.Type),
             IsReadOnly
         );
 
@@ -151,7 +150,7 @@ internal sealed class GrainMethod
         _parameters
             .Select(parameter => $"{grain}.{Info.Name}({parameter.Name})")
             .Zip(_arguments)
-            .Concat(_result is null ? [] : [($"The result of {grain}.{Info.Name}", _result)]);
+            .Concat(Result is null ? [] : [($"The result of {grain}.{Info.Name}", Result)]);
 
     /// <exception cref="OperationRejectedException">
     /// The grain's key, the call's idempotency key or an argument cannot be serialized.
@@ -324,18 +323,18 @@ internal sealed class GrainMethod
             : ReturnType.ToTask(returned!);
 
     public ReadOnlyMemory<byte> WriteResult(Task done) =>
-        _result is null ? NoResult : ValueWriter.ToJson(_result, ReturnType.ResultOf(done), "The result");
+        Result is null ? NoResult : ValueWriter.ToJson(Result, ReturnType.ResultOf(done), "The result");
 
     /// <summary>Gives a result that was kept for a call id the members that an upgrade has added since.</summary>
     public ReadOnlyMemory<byte> CompleteResult(ReadOnlyMemory<byte> kept, ValueReader reader)
     {
-        if (_result is null)
+        if (Result is null)
             return kept;
         var missing = new MissingMembers();
         try
         {
-            var value = (reader with { IsExact = true, Missing = missing }).DecodeJson(_result, kept.Span);
-            return missing.IsEmpty ? kept : ValueWriter.ToJson(_result, value, "The result");
+            var value = (reader with { IsExact = true, Missing = missing }).DecodeJson(Result, kept.Span);
+            return missing.IsEmpty ? kept : ValueWriter.ToJson(Result, value, "The result");
         }
         // A repetition must not fail. Its caller either can read the old form, or reports that it cannot.
         catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
@@ -345,16 +344,16 @@ internal sealed class GrainMethod
     }
 
     public object? CopyResult(Task done, ValueReader reader) =>
-        _result is null ? null : reader.Copy(_result, ReturnType.ResultOf(done), "The result");
+        Result is null ? null : reader.Copy(Result, ReturnType.ResultOf(done), "The result");
 
     /// <exception cref="PbftResultUnreadableException">The result does not fit this program's types.</exception>
     public object? ReadResult(ReadOnlySpan<byte> json, ValueReader reader)
     {
         try
         {
-            return _result is null
+            return Result is null
                 ? null
-                : (reader with { RequiresAllMembers = true }).ReadAll(_result, json, "The result");
+                : (reader with { RequiresAllMembers = true }).ReadAll(Result, json, "The result");
         }
         catch (Exception failure) // reading may run the application's code, such as GetHashCode
         {

@@ -16,7 +16,6 @@ internal sealed class GrainActivation
     private object[] _components = [];
     private ValueSnapshot? _loadedFields; // for the first TryRead
     private bool _isDeactivated;
-    private bool _isDeleted;
     private bool _isClosed;
 
     /// <summary>Loads a grain: runs its constructor, and gives its fields their stored values.</summary>
@@ -70,7 +69,7 @@ internal sealed class GrainActivation
     /// <summary>The methods that have entered the grain again while its call was running, and may have changed it.</summary>
     public string[]? Reentries { get; set; }
 
-    public bool IsDeleted => _isDeleted;
+    public bool IsDeleted { get; private set; }
 
     public bool HasErasedHistory { get; set; }
 
@@ -84,7 +83,7 @@ internal sealed class GrainActivation
 
     /// <summary>True if the grain would exist after a <see cref="Save"/> now.</summary>
     public bool WouldExist =>
-        !_isDeleted
+        !IsDeleted
         && (
             (!_isDeactivated && (HasFields || (Exists && !HasCleared)))
             || Record.HasStates
@@ -213,7 +212,7 @@ internal sealed class GrainActivation
     public void Delete()
     {
         RequireWriter("delete its grain");
-        _isDeactivated = _isDeleted = true;
+        _isDeactivated = IsDeleted = true;
     }
 
     /// <summary>Runs a read-only method.</summary>
@@ -295,11 +294,11 @@ internal sealed class GrainActivation
         }
 
         var owners = new ObjectOwners();
-        var isMigrating = !_isDeleted && Migration is not null;
+        var isMigrating = !IsDeleted && Migration is not null;
         foreach (var name in isMigrating ? [] : Class.RetiredStates)
             DeleteRetired(name);
         // Without $fields, this version or a later one would activate the grain again.
-        if (_isDeleted || (_isDeactivated && Class.HasActivation))
+        if (IsDeleted || (_isDeactivated && Class.HasActivation))
             Record.Remove(GrainRecord.Fields);
         else if (HasFields)
             Record.Set(GrainRecord.Fields, WriteState(GrainRecord.Fields, Class.Fields, Instance, owners));
@@ -307,7 +306,7 @@ internal sealed class GrainActivation
             Record.Set(GrainRecord.Fields, GrainRecord.NoFields);
         foreach (var facet in _facets)
         {
-            if (_isDeleted)
+            if (IsDeleted)
                 facet.Delete();
             else
                 facet.Flush(owners);
@@ -319,7 +318,7 @@ internal sealed class GrainActivation
             Record.Clear();
         if (isMigrating)
             Class.RestoreRetiredMembers(Record, _unmigrated!);
-        if (_isDeleted)
+        if (IsDeleted)
         {
             foreach (var name in new WorkStore(Transaction.State).NamesOf(Path).ToArray())
                 Transaction.ChangeWork(name.Length).Cancel(Path, name);

@@ -7,14 +7,13 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="member">For a state, its name in the grain's record; null for an element of a collection.</param>
 internal sealed class TrackedValue(GrainActivation activation, Codec codec, string? member = null)
 {
-    private ReadOnlyMemory<byte> _clean;
     private ValueSnapshot? _marked;
     private bool _wasWritten;
 
     public object? Value { get; set; }
 
     /// <summary>The bytes that were last loaded or written.</summary>
-    public ReadOnlyMemory<byte> Clean => _clean;
+    public ReadOnlyMemory<byte> Clean { get; private set; }
 
     /// <summary>A grain can assign another value to a state, but can change an element only in place.</summary>
     private bool CanChange => member is not null || codec.CanChange;
@@ -29,7 +28,7 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec, stri
             member is null ? Read(bytes)
             : activation.IsReading ? activation.ReadState(member, codec, bytes, out _marked)
             : activation.ReadState(member, codec, bytes);
-        _clean = bytes;
+        Clean = bytes;
         if ((member ?? row) is { } key)
             activation.GetComponent<IReadRecorder>()?.OnRead(key, codec, bytes, Value);
         // A property that the stored value lacks may have been initialized from the clock or from random values. Take a
@@ -59,11 +58,11 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec, stri
     /// <summary>Serializes the value, which counts as unchanged from then on.</summary>
     public ReadOnlyMemory<byte> Write(ObjectOwners owners)
     {
-        _clean = member is null
+        Clean = member is null
             ? ValueWriter.Encode(codec, Value, ValueUse.State, What, owners)
             : activation.WriteState(member, codec, Value, owners);
         _wasWritten = true;
-        return _clean;
+        return Clean;
     }
 
     /// <summary>
@@ -75,8 +74,8 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec, stri
         // A loaded value is encoded in any case, because an earlier version may have stored it in another form.
         if (_wasWritten && !CanChange)
             return default;
-        var before = _clean;
-        return Write(owners).Span.SequenceEqual(before.Span) ? default(ReadOnlyMemory<byte>?) : _clean;
+        var before = Clean;
+        return Write(owners).Span.SequenceEqual(before.Span) ? default(ReadOnlyMemory<byte>?) : Clean;
     }
 
     /// <summary>
@@ -97,7 +96,7 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec, stri
         var now = Encode(Value).AsSpan();
         // An older version may have serialized the same value differently. So the stored bytes are deserialized and
         // serialized again before a difference counts.
-        return !now.SequenceEqual(_clean.Span) && !now.SequenceEqual(Encode(Read(_clean)));
+        return !now.SequenceEqual(Clean.Span) && !now.SequenceEqual(Encode(Read(Clean)));
     }
 
     private byte[] Encode(object? value) => ValueWriter.Encode(codec, value, ValueUse.State, What);
