@@ -228,7 +228,7 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
             // The wait is varied by up to 50 %, so that the clients of a restarted silo do not all come at once.
             if (!await DelayAsync(wait * (0.5 + Random.Shared.NextDouble())))
                 return;
-            wait = wait * 2 < _options.MaxReconnectAfter ? wait * 2 : _options.MaxReconnectAfter;
+            wait = TimeSpans.Min(wait * 2, _options.MaxReconnectAfter);
         }
     }
 
@@ -243,15 +243,8 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
 
     private async Task<bool> DelayAsync(TimeSpan wait)
     {
-        try
-        {
-            await Task.Delay(wait, _time, _stop.Token);
-            return _state != TransportState.Closed;
-        }
-        catch (OperationCanceledException)
-        {
-            return false;
-        }
+        await Task.Delay(wait, _time, _stop.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return _state != TransportState.Closed; // _stop is cancelled only in that state
     }
 
     private async Task<(bool IsOpen, PolledStream? Polled)> TryConnectAsync(ClientWebSocket socket)
