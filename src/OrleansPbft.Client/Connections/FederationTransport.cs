@@ -130,7 +130,7 @@ internal sealed class FederationTransport(
         private readonly List<IDisposable> _parts = [];
         private readonly Lock _gate = new();
         private ReplicaSet _notListed = ReplicaSet.Empty; // guarded by _gate
-        private bool _isClosed; // guarded by _gate
+        private bool _isClosed;
 
         public void Add(IDisposable part) => _parts.Add(part);
 
@@ -176,14 +176,8 @@ internal sealed class FederationTransport(
 
         private void OnClosed()
         {
-            lock (_gate)
-            {
-                if (_isClosed)
-                    return;
-                _isClosed = true;
-            }
-
-            receiver.OnClosed(); // all connections are closed together, so the first call is enough
+            if (!Interlocked.Exchange(ref _isClosed, true))
+                receiver.OnClosed(); // all connections are closed together, so the first call is enough
         }
 
         private sealed class Part(Attachment all, IEnvelopeReceiver receiver, ReplicaId replica) : IEnvelopeReceiver
