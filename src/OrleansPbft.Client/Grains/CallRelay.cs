@@ -112,13 +112,8 @@ public sealed class CallRelay : ICallRelay
 
     private async Task RequireEnrolledAsync(ClientId signer)
     {
-        if (
-            await new GrainClient(_grains).ReadAsync<string?>(
-                GrainCall.CheckSigner($"{signer}"),
-                CancellationToken.None
-            ) is
-            { } refusal
-        )
+        var check = GrainCall.CheckSigner($"{signer}");
+        if (await new GrainClient(_grains).ReadAsync<string?>(check, CancellationToken.None) is { } refusal)
             throw new PbftRefusedException((int)HttpStatusCode.Forbidden, "forbidden", refusal);
     }
 
