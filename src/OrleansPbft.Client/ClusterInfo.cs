@@ -244,10 +244,7 @@ public sealed class ClusterInfo
         var json = await SiloHttp.GetPublicAsync(endpoint, Path, TextKind.Cluster.MaxBytes, cancellationToken);
         return TryParse(json, out var cluster, out var problem)
             ? cluster
-            : throw new PbftConnectionException(
-                $"The answer of {endpoint} to GET {Path} does not describe a cluster: {problem}",
-                mayHaveExecuted: false
-            );
+            : throw SiloHttp.Failure($"The answer of {endpoint} to GET {Path} does not describe a cluster: {problem}");
     }
 
     private static ClusterInfo Parse(string json) =>
