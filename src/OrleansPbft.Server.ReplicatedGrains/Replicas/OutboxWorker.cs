@@ -159,9 +159,12 @@ internal sealed class OutboxWorker(
     /// request. Slow replicas can fail to agree on a sound answer, so that failure must repeat first.
     /// </summary>
     private static bool IsPermanent(Exception failure, int disagreements) =>
-        failure is PbftOperationException { Status: ExecutionStatus.NotAgreed or ExecutionStatus.NotFinished }
+        IsDisagreement(failure)
             ? disagreements >= MaxDisagreements
             : failure is PbftOperationException or ArgumentException;
+
+    private static bool IsDisagreement(Exception failure) =>
+        failure is PbftOperationException { Status: ExecutionStatus.NotAgreed or ExecutionStatus.NotFinished };
 
     private OutboxRequest[] ReadAfter(string member, EventPosition after)
     {
@@ -303,12 +306,7 @@ internal sealed class OutboxWorker(
             }
             catch (Exception failure) when (!stop.IsCancellationRequested)
             {
-                if (
-                    failure is PbftOperationException
-                    {
-                        Status: ExecutionStatus.NotAgreed or ExecutionStatus.NotFinished
-                    }
-                )
+                if (IsDisagreement(failure))
                     disagreements++;
                 Report(job, failure);
             }
