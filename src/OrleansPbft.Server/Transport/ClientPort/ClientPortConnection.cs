@@ -429,10 +429,6 @@ internal sealed class ClientPortConnection(
             BeginClose(CloseCause.MessageTimeout);
     }
 
-    private TimeSpan LookEvery()
-    {
-        var shortest =
-            options.FirstRequestTimeout < options.IdleTimeout ? options.FirstRequestTimeout : options.IdleTimeout;
-        return (shortest < options.MessageTimeout ? shortest : options.MessageTimeout) / 2;
-    }
+    private TimeSpan LookEvery() =>
+        TimeSpans.Min(TimeSpans.Min(options.FirstRequestTimeout, options.IdleTimeout), options.MessageTimeout) / 2;
 }
