@@ -36,17 +36,11 @@ internal sealed class ReplicaFaults(
         );
 
     public Task<FaultDocument> ReadAsync(int id, CancellationToken cancellationToken) =>
-        grains
-            .GetGrain<IReplicaGrain>(epochs.Cluster.GrainKeyOf(new(id)))
-            .GetFault()
-            .WaitAsync(AnswerTimeout, time, cancellationToken);
+        GrainOf(id).GetFault().WaitAsync(AnswerTimeout, time, cancellationToken);
 
     public async Task<FaultAnswer> SetAsync(int id, Fault? fault, CancellationToken cancellationToken)
     {
-        await grains
-            .GetGrain<IReplicaGrain>(epochs.Cluster.GrainKeyOf(new(id)))
-            .SetFault(fault?.ToString())
-            .WaitAsync(AnswerTimeout, time, cancellationToken);
+        await GrainOf(id).SetFault(fault?.ToString()).WaitAsync(AnswerTimeout, time, cancellationToken);
         var replicas = await ReadAsync(cancellationToken);
         var (faulty, tolerated, warning) = Summarize(replicas);
         return new(
@@ -70,4 +64,6 @@ internal sealed class ReplicaFaults(
                     + $"Heal {faulty - size.MaxFaulty} or more.";
         return (faulty, size.MaxFaulty, warning);
     }
+
+    private IReplicaGrain GrainOf(int id) => grains.GetGrain<IReplicaGrain>(epochs.Cluster.GrainKeyOf(new(id)));
 }
