@@ -84,20 +84,20 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
 
     /// <summary>True if a class had an observer of its own for the items with this name, and has removed that.</summary>
     public bool HasLostObserver(GrainClass grain, string item) =>
-        GetUpdate(new(grain), RowOf(grain)).Schema?.Find(SchemaKind.Observer, item) is { Type: null };
+        GetUpdate(grain).Schema?.Find(SchemaKind.Observer, item) is { Type: null };
 
     /// <summary>True if an upgrade has changed the observers or callbacks of a class at this time or later, in microseconds.</summary>
     public bool HaveReadersChanged(GrainClass grain, long since) =>
         state.Get(Formats.Int64OrNull, GrainRows.SchemaChanges + grain.Name) >= since
-        || GetUpdate(new(grain), RowOf(grain)).ChangesReaders;
+        || GetUpdate(grain).ChangesReaders;
 
     /// <inheritdoc cref="SchemaComparison.RemovedMigration"/>
-    public int FindRemovedMigration(GrainClass grain) => GetUpdate(new(grain), RowOf(grain)).RemovedMigration;
+    public int FindRemovedMigration(GrainClass grain) => GetUpdate(grain).RemovedMigration;
 
     /// <summary>Finds what the schema remembers of a retired member: its name, its former keys, and its default.</summary>
     /// <param name="key">Any key of the member, or the name that it had in the code.</param>
     public SchemaLine? FindRetired(GrainClass grain, Type owner, string key) =>
-        GetUpdate(new(grain), RowOf(grain))
+        GetUpdate(grain)
             .Schema?.All(SchemaKind.Class)
             .FirstOrDefault(line => owner.Equals(line.Source))
             ?.All(SchemaKind.Retired)
@@ -110,19 +110,17 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
     /// <summary>Lists each grain type for which the current classes have <see cref="SchemaComparison.Conflicts"/>.</summary>
     public IEnumerable<(string Grain, string Conflicts)> FindConflicts() =>
         Recorded
-            .Select(grain => (grain.Name, Conflicts: string.Join(' ', GetUpdate(new(grain), RowOf(grain)).Conflicts)))
+            .Select(grain => (grain.Name, Conflicts: string.Join(' ', GetUpdate(grain).Conflicts)))
             .Where(static found => found.Conflicts is not "");
 
     /// <inheritdoc cref="SchemaComparison.MessageRisks"/>
     public IEnumerable<string> FindMessageRisks() =>
-        Recorded.SelectMany(grain => GetUpdate(new(grain), RowOf(grain)).MessageRisks).Distinct();
+        Recorded.SelectMany(grain => GetUpdate(grain).MessageRisks).Distinct();
 
     /// <summary>Makes the <see cref="ValueReader.CheckEnum"/> for data that the recorded schemas describe.</summary>
     public Action<Type, string> CreateEnumCheck()
     {
-        var changes = Recorded
-            .SelectMany(grain => GetUpdate(new(grain), RowOf(grain)).Enums)
-            .ToLookup(static change => change.Type);
+        var changes = Recorded.SelectMany(grain => GetUpdate(grain).Enums).ToLookup(static change => change.Type);
         return (type, text) =>
         {
             foreach (var change in changes[type])
@@ -167,9 +165,7 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
     {
         foreach (var grain in classes.All.Where(grain => state.Keys($"{grain.Name}/").Any()))
         {
-            foreach (
-                var subject in format.RecordsRemovals ? SubjectsOf(grain, GetUpdate(new(grain), RowOf(grain))) : []
-            )
+            foreach (var subject in format.RecordsRemovals ? SubjectsOf(grain, GetUpdate(grain)) : [])
                 new RemovalTimes(state).AddImported(subject);
             var schema = new SchemaComparison(classes, grain, Find(grain), slots: []).Schema;
             foreach (var line in schema.Children.SelectMany(static type => type.Children))
@@ -246,6 +242,8 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
         foreach (var feature in call.Runner.Features)
             feature.OnSchemaChanged(call, grain, update.Changed);
     }
+
+    private SchemaUpdate GetUpdate(GrainClass grain) => GetUpdate(new(grain), RowOf(grain));
 
     private SchemaUpdate GetUpdate(SchemaUse use, ReadOnlyMemory<byte> row)
     {
