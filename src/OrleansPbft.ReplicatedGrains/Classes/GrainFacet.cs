@@ -153,6 +153,10 @@ internal sealed record GrainFacet(string Name, Codec Codec, FacetKind Kind, Type
             ? RuntimeHelpers.GetUninitializedObject(codec.Type)
         : null;
 
+    /// <summary>Creates a new value of this state, and encodes it as it is stored.</summary>
+    public byte[] EncodeDefault(ValueName what) =>
+        ValueWriter.Encode(Codec, CreateDefault(Codec), ValueUse.State, what);
+
     /// <summary>Finds the encoded keys of a range of this collection.</summary>
     /// <exception cref="OperationRejectedException">The range does not fit the keys.</exception>
     public KeyBounds Resolve(RangeQuery range, ValueReader reader)

@@ -348,13 +348,7 @@ internal sealed class GrainActivation
         {
             if (facet.IsCollection || Record.MemberOfState(facet.Name) is not null)
                 continue;
-            var bytes = ValueWriter.Encode(
-                facet.Codec,
-                GrainFacet.CreateDefault(facet.Codec),
-                ValueUse.State,
-                StateName
-            );
-            Record.SetState(facet.Name, bytes, GrainRecord.Default);
+            Record.SetState(facet.Name, facet.EncodeDefault(StateName), GrainRecord.Default);
         }
     }
 

@@ -29,12 +29,7 @@ internal sealed class DefaultProbe(Codec owner, TypeMember member, Codec codec)
         using var probe = Begin(classes, new(new OrderedStore()), Format, number: 1, new());
         try
         {
-            var bytes = ValueWriter.Encode(
-                state.Codec,
-                GrainFacet.CreateDefault(state.Codec),
-                ValueUse.State,
-                state.Name
-            );
+            var bytes = state.EncodeDefault(state.Name);
             return probe.EnvironmentReads == 0 ? bytes : null;
         }
         // No call can have relied on such a default, and the first one that uses the state reports the failure.
