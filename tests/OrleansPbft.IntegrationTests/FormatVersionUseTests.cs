@@ -1,4 +1,5 @@
 using Mono.Cecil;
+using OrleansPbft.GrainStore;
 
 namespace OrleansPbft.IntegrationTests;
 
@@ -13,16 +14,17 @@ public sealed class FormatVersionUseTests
     [Trait("Category", "Long")]
     public void Services_and_grains_take_the_format_version_from_the_context_of_the_batch()
     {
-        string[] projects = ["Services", "ReplicatedGrains", "Server.ReplicatedGrains"];
+        string[] projects = ["Services", "GrainStore", "ReplicatedGrains", "Server.ReplicatedGrains"];
 
         Assert.Equal(
             [
                 "ClusterConfiguration",
                 "ConfigurationRules",
+                "GrainFormat",
                 "GrainImport",
                 "ReplicatedGrainService",
                 "RunningCall",
-                "StoredStateCheck",
+                "UpgradeCheck",
             ],
             projects.SelectMany(FindReaders).Distinct().Order()
         );
@@ -46,6 +48,11 @@ public sealed class FormatVersionUseTests
                         Name: $"get_{nameof(ProtocolOptions.FormatVersion)}",
                         DeclaringType.Name: nameof(ProtocolOptions)
                     }
+                        or MethodReference
+                        {
+                            DeclaringType.Name: nameof(GrainFormat),
+                            Parameters: [{ ParameterType.Name: nameof(ProtocolOptions) }]
+                        }
             select type.Name,
         ];
     }
