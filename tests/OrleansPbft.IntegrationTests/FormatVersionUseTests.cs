@@ -44,10 +44,10 @@ public sealed class FormatVersionUseTests
             where
                 instruction.Operand
                     is MethodReference
-                    {
-                        Name: $"get_{nameof(ProtocolOptions.FormatVersion)}",
-                        DeclaringType.Name: nameof(ProtocolOptions)
-                    }
+                        {
+                            Name: $"get_{nameof(ProtocolOptions.FormatVersion)}",
+                            DeclaringType.Name: nameof(ProtocolOptions)
+                        }
                         or MethodReference
                         {
                             DeclaringType.Name: nameof(GrainFormat),

@@ -71,6 +71,5 @@ internal sealed record DiagramScope(ClusterSize Cluster, ReplicaSet Hosted, long
     /// first.
     /// </summary>
     public static T MostCommon<T>(IEnumerable<T> values)
-        where T : struct =>
-        values.GroupBy(static value => value).MaxBy(static group => group.Count())?.Key ?? default;
+        where T : struct => values.GroupBy(static value => value).MaxBy(static group => group.Count())?.Key ?? default;
 }
