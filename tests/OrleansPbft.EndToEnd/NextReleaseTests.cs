@@ -69,8 +69,8 @@ public sealed partial class NextReleaseTests(NextReleaseTests.Release release, I
         ),
         (
             "Core/Encoding/MessageEncoding.cs",
-            "return TryReadStatus(frame,",
-            "return frame.Body.Length != StatusBodyBytes + limits.MoreStatusBytes ? RejectReason.Malformed : TryReadStatus(frame.InPack(frame.Kind, frame.Body[..StatusBodyBytes]),"
+            "return AsInput(TryReadStatus(frame),",
+            "return frame.Body.Length != StatusBodyBytes + limits.MoreStatusBytes ? RejectReason.Malformed : AsInput(TryReadStatus(frame.InPack(frame.Kind, frame.Body[..StatusBodyBytes])),"
         ),
         // In segments of the next version, a record stores the bitwise complement of its view number.
         (
