@@ -13,7 +13,7 @@ internal static class FormatVersions
     public const int Oldest = 1;
 
     /// <summary>This build runs every version from <see cref="Oldest"/> to this.</summary>
-    public const int Newest = 2;
+    public const int Newest = 3;
 
     /// <summary>
     /// Returns an error message if the cluster's format version is too new for this build, and otherwise null.

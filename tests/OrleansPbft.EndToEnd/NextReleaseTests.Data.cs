@@ -35,7 +35,7 @@ public sealed partial class NextReleaseTests
             var before = FrozenFiles.Fingerprint(data);
             await ProgramProcess
                 .Start(ThisRelease, [$"--Pbft:JournalDirectory={data}", "--Urls=http://127.0.0.1:0"])
-                .AssertRefusesAsync(1, "FormatVersion 3 is newer than this build");
+                .AssertRefusesAsync(1, "FormatVersion 4 is newer than this build");
             Assert.Equal(before, FrozenFiles.Fingerprint(data));
 
             Assert.Equal((204, null), await IncrementAndKillAsync(next));
@@ -79,7 +79,7 @@ public sealed partial class NextReleaseTests
         );
 
         Assert.Equal(3, count);
-        Assert.Contains("'pbft members propose --option FormatVersion=3'", warning, StringComparison.Ordinal);
+        Assert.Contains("'pbft members propose --option FormatVersion=4'", warning, StringComparison.Ordinal);
         Assert.Equal(
             (101, null),
             await FoundAndIncrementAsync("import", "--service=KeyValueStore", $"--from={export}")

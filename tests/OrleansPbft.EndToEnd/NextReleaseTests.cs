@@ -23,7 +23,7 @@ public sealed partial class NextReleaseTests(NextReleaseTests.Release release, I
     /// </summary>
     private static readonly (string File, string Old, string New)[] Changes =
     [
-        ("Core/FormatVersions.cs", "Newest = 2;", "Newest = 3;"),
+        ("Core/FormatVersions.cs", "Newest = 3;", "Newest = 4;"),
         // An increment of the key "starts" counts a hundred times.
         (
             "Services/KeyValue/KeyValueStore.cs",
@@ -38,7 +38,7 @@ public sealed partial class NextReleaseTests(NextReleaseTests.Release release, I
         (
             "Services/KeyValue/KeyValueStore.cs",
             "(Int128)number + by;",
-            "(Int128)number + (_version >= 3 && key.SequenceEqual(\"starts\"u8) ? 100 * by : by);"
+            "(Int128)number + (_version >= 4 && key.SequenceEqual(\"starts\"u8) ? 100 * by : by);"
         ),
         // STATUS gets one more field, and is malformed without it.
         (
@@ -51,7 +51,7 @@ public sealed partial class NextReleaseTests(NextReleaseTests.Release release, I
             "WriteInt64(HighestOpen.Value);",
             "WriteInt64(HighestOpen.Value); if (IsLong) writer.WriteInt64(0);"
         ),
-        ("Core/Replica.cs", "ViewsGivenUp = ", "IsLong = _context.Options.FormatVersion >= 3, ViewsGivenUp = "),
+        ("Core/Replica.cs", "ViewsGivenUp = ", "IsLong = _context.Options.FormatVersion >= 4, ViewsGivenUp = "),
         (
             "Core/Encoding/WireLimits.cs",
             "public int Replicas { get; }",
@@ -60,7 +60,7 @@ public sealed partial class NextReleaseTests(NextReleaseTests.Release release, I
         (
             "Core/Encoding/WireLimits.cs",
             "Start = options.Start;",
-            "Start = options.Start; MoreStatusBytes = options.FormatVersion >= 3 ? 8 : 0;"
+            "Start = options.Start; MoreStatusBytes = options.FormatVersion >= 4 ? 8 : 0;"
         ),
         (
             "Core/Encoding/MessageEncoding.cs",
@@ -81,12 +81,12 @@ public sealed partial class NextReleaseTests(NextReleaseTests.Release release, I
         (
             "Storage/MemberDirectory.cs",
             "isStart ? state : null,\n                _options",
-            "isStart ? state : null, _options with { IsNext = cluster.Current.Options.FormatVersion >= 3 }"
+            "isStart ? state : null, _options with { IsNext = cluster.Current.Options.FormatVersion >= 4 }"
         ),
         (
             "Node/Epochs/EpochManager.cs",
             "host.JournalOptions",
-            "host.JournalOptions with { IsNext = cluster.Options.FormatVersion >= 3 }"
+            "host.JournalOptions with { IsNext = cluster.Options.FormatVersion >= 4 }"
         ),
         ("Storage/Journal/ReplicaJournal.cs", "_codec = new(cluster);", "_codec = new(cluster, options.IsNext);"),
         (
@@ -161,17 +161,17 @@ public sealed partial class NextReleaseTests(NextReleaseTests.Release release, I
         await federation.CaughtUpAsync(1);
 
         // The new formats stay off while any silo still runs the current release.
-        var id = (await federation.AdministerAsync(0, "members", "propose", "--option", "FormatVersion=3"))
+        var id = (await federation.AdministerAsync(0, "members", "propose", "--option", "FormatVersion=4"))
             .GetProperty("id")
             .GetString()!;
         await federation.AdministerAsync(1, "members", "approve", id);
         await federation.AdministerAsync(2, "members", "approve", id);
-        await federation[3].SaidAsync("FormatVersion 3 is newer than this build");
+        await federation[3].SaidAsync("FormatVersion 4 is newer than this build");
         await load.GoesOnAsync(200);
         Assert.Equal(SegmentHead.Version, VersionOfJournal());
         await ReplaceAsync(next, 3);
         await Poll.UntilNoneAsync(async () =>
-            federation.Newest().Current.Options.FormatVersion == 3 ? null : federation.Logs()
+            federation.Newest().Current.Options.FormatVersion == 4 ? null : federation.Logs()
         );
         await ReplaceAsync(next, 1); // the restarted silo reads records in the new format
         Assert.Equal(SegmentHead.Version + 1, VersionOfJournal());
@@ -181,12 +181,12 @@ public sealed partial class NextReleaseTests(NextReleaseTests.Release release, I
         await StopAsync(1);
         var before = DigestJournal();
         federation.Program = ThisRelease;
-        await federation.BeginAnother(1).AssertRefusesAsync(2, "FormatVersion 3 is newer than this build");
+        await federation.BeginAnother(1).AssertRefusesAsync(2, "FormatVersion 4 is newer than this build");
         Assert.Equal(before, DigestJournal());
 
         // A silo that is downgraded too late stays in its old epoch, and so writes nothing in the new epoch.
         SwapFolders();
-        await federation.Begin(1).SaidAsync("FormatVersion 3 is newer than this build");
+        await federation.Begin(1).SaidAsync("FormatVersion 4 is newer than this build");
         await StopAsync(1);
         Assert.False(Directory.Exists(NewestJournal()));
         SwapFolders();
