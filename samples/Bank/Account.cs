@@ -1,3 +1,4 @@
+using Microsoft.AspNetCore.Authorization;
 using Orleans.Concurrency;
 using OrleansPbft;
 
@@ -28,6 +29,7 @@ public sealed class AccountState
 }
 
 /// <inheritdoc cref="IAccount"/>
+[AllowAnonymous]
 public sealed class Account : ReplicatedGrain<AccountState>, IAccount
 {
     /// <inheritdoc/>

@@ -1,3 +1,4 @@
+using Microsoft.AspNetCore.Authorization;
 using Orleans.Concurrency;
 using OrleansPbft;
 
@@ -15,6 +16,7 @@ public interface IBranch : IReplicatedGrain, IGrainWithStringKey
 }
 
 /// <summary>A grain with a mistake: it stores its machine's clock, which shows another time at each replica.</summary>
+[AllowAnonymous]
 public sealed class Branch : ReplicatedGrain, IBranch
 {
     private DateTimeOffset? _openedAt;

@@ -1,3 +1,4 @@
+using Microsoft.AspNetCore.Authorization;
 using OrleansPbft;
 
 namespace Bank;
@@ -14,6 +15,7 @@ public interface IClerk : IReplicatedGrain, IGrainWithStringKey
 /// finds the bribe takes it, and invents money.
 /// </summary>
 [Trusted] // the build would refuse the static field, and rightly: it makes replicas disagree
+[AllowAnonymous]
 public sealed class Clerk : ReplicatedGrain, IClerk
 {
     private static bool _hasBribe;

@@ -17,6 +17,7 @@ namespace OrleansPbft;
 /// </remarks>
 /// <example>
 /// <code>
+/// [Authorize(Roles = "teller")]
 /// public sealed class Account : ReplicatedGrain, IAccount
 /// {
 ///     private long _cents;

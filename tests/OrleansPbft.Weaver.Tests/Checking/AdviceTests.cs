@@ -6,7 +6,7 @@ namespace OrleansPbft.Weaver.Tests;
 [Trait("Category", "Long")]
 public sealed partial class AdviceTests : IDisposable
 {
-    private readonly TestProject _project = new() { NoWarn = [] };
+    private readonly TestProject _project = new() { NoWarn = [Rules.ForgottenRule] };
 
     public void Dispose() => _project.Dispose();
 

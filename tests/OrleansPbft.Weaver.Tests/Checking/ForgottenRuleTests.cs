@@ -1,6 +1,6 @@
 namespace OrleansPbft.Weaver.Tests;
 
-/// <summary>In a grain type with any rule for access, no method is open unless it says so.</summary>
+/// <summary>No method is open unless it or its class says so.</summary>
 public sealed class ForgottenRuleTests
 {
     private const string Usings = "using Microsoft.AspNetCore.Authorization;\n";
@@ -46,7 +46,30 @@ public sealed class ForgottenRuleTests
     }
 
     [Fact]
-    public void A_type_without_rules_or_with_one_for_each_method_passes()
+    public void Neither_a_call_filter_nor_a_check_of_the_callers_name_is_a_rule()
+    {
+        using var project = new TestProject { NoWarn = [] };
+
+        var errors = project.Check(
+            """
+            public interface IVault : IReplicatedGrain, IGrainWithStringKey { Task<int> Count(); }
+            public class Vault : ReplicatedGrain, IVault { public Task<int> Count() => Task.FromResult(1); } // PBFT018
+            public class VaultFilter : IIncomingGrainCallFilter
+            {
+                public Task Invoke(IIncomingGrainCallContext call) => throw new UnauthorizedAccessException();
+            }
+            public interface IPlot : IReplicatedGrain, IGrainWithStringKey { Task Give(string to); }
+            public class Plot : ReplicatedGrain, IPlot { string _owner; public async Task Give(string to) { if (CallerName == _owner) _owner = to; } } // PBFT018
+            """
+        );
+
+        Assert.All(errors, static error =>
+            Assert.Matches(@"error PBFT018: .* One \[AllowAnonymous] on the class keeps them open", $"{error}")
+        );
+    }
+
+    [Fact]
+    public void A_type_with_a_rule_for_each_method_or_without_methods_passes()
     {
         using var project = new TestProject { NoWarn = [] };
 
@@ -60,7 +83,9 @@ public sealed class ForgottenRuleTests
                         [Obsolete] public Task Close() => Task.CompletedTask;
                     }
                     public interface IPlain : IReplicatedGrain, IGrainWithStringKey { Task Open(); Task Close(); }
-                    public class Plain : Box, IPlain;
+                    [AllowAnonymous] public class Plain : Box, IPlain;
+                    public interface ISilent : IReplicatedGrain, IGrainWithStringKey;
+                    public class Silent : Box, ISilent;
                     public interface IMarked : IReplicatedGrain, IGrainWithStringKey { [AllowAnonymous] Task Open(); [GrainsOnly] Task Close(); }
                     public class Marked : Box, IMarked;
                     public interface IClosed : IReplicatedGrain, IGrainWithStringKey { Task Open(); Task Close(); }

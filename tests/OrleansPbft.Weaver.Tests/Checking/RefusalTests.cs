@@ -453,7 +453,7 @@ public sealed class RefusalTests : IDisposable
     [Trait("Category", "Long")]
     public void A_class_that_cannot_be_a_grain_is_reported_with_the_other_errors()
     {
-        using var project = new TestProject { NoWarn = [] };
+        using var project = new TestProject { NoWarn = [Rules.ForgottenRule] };
 
         project.Check(
             """

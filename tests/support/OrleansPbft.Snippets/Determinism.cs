@@ -1,4 +1,5 @@
 // The code of docs/guides/determinism.md.
+using Microsoft.AspNetCore.Authorization;
 using OrleansPbft;
 
 [assembly: TrustedAssembly("FluentValidation")]
@@ -12,6 +13,7 @@ public interface ITicketOffice : IReplicatedGrain, IGrainWithStringKey
     Task<Ticket> Issue();
 }
 
+[Authorize]
 public sealed class TicketOffice : ReplicatedGrain, ITicketOffice
 {
     public Task<Ticket> Issue() => Task.FromResult(new Ticket(Guid.NewGuid(), DateTime.UtcNow.AddDays(1)));
@@ -22,6 +24,7 @@ public interface ILabel : IReplicatedGrain, IGrainWithStringKey
     Task<string> Format(string text);
 }
 
+[Authorize]
 public sealed class Label : ReplicatedGrain, ILabel
 {
     public Task<string> Format(string text) => Task.FromResult(Composed(text));

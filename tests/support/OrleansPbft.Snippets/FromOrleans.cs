@@ -1,4 +1,5 @@
 // The code of docs/guides/from-orleans.md.
+using Microsoft.AspNetCore.Authorization;
 using Orleans.Concurrency;
 using OrleansPbft;
 
@@ -27,12 +28,13 @@ namespace Snippets.FromOrleans.After
         Task<int> Count(); // 2. optional: read without ordering
     }
 
-    public sealed class Stock([PersistentState("stock")] IPersistentState<StockState> stock) : ReplicatedGrain, IStock // 3. the base class
+    [AllowAnonymous] // 3. who may call
+    public sealed class Stock([PersistentState("stock")] IPersistentState<StockState> stock) : ReplicatedGrain, IStock // 4. the base class
     {
         public async Task<int> Add(int count)
         {
             stock.State.Count += count;
-            stock.State.Changed = DateTime.UtcNow; // 4. the build refuses the machine's clock
+            stock.State.Changed = DateTime.UtcNow; // 5. the build refuses the machine's clock
             await stock.WriteStateAsync();
             return stock.State.Count;
         }

@@ -1,4 +1,5 @@
 // The code of docs/guides/grains.md.
+using Microsoft.AspNetCore.Authorization;
 using Orleans.Concurrency;
 using OrleansPbft;
 
@@ -12,6 +13,7 @@ public interface IConcert : IReplicatedGrain, IGrainWithStringKey
     Task<int> FreeSeats();
 }
 
+[AllowAnonymous] // every client may call
 public sealed class Concert : ReplicatedGrain, IConcert
 {
     private int _free = 100; // fields are stored after each call

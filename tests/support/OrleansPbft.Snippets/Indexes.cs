@@ -49,6 +49,7 @@ public interface IDealer : IReplicatedGrain, IGrainWithStringKey
     Task GiveSome(string colour, string to);
 }
 
+[Authorize]
 public sealed class Dealer : ReplicatedGrain, IDealer
 {
     public async Task GiveSome(string colour, string to)

@@ -1,4 +1,5 @@
 // The code of docs/guides/migrations.md.
+using Microsoft.AspNetCore.Authorization;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Concurrency;
 using OrleansPbft;
@@ -20,6 +21,7 @@ public interface IMember : IReplicatedGrain, IGrainWithStringKey
 }
 
 [Retired(0)]
+[AllowAnonymous]
 public sealed class Account : ReplicatedGrain, IAccount
 {
     [Id(1)]
@@ -32,6 +34,7 @@ public sealed class Account : ReplicatedGrain, IAccount
 }
 
 [Retired(0)]
+[Authorize]
 public sealed class Member([FromKeyedServices("visits")] IReplicatedList<DateOnly> visits) : ReplicatedGrain, IMember
 {
     public Task<int> CountVisits() => Task.FromResult(visits.Count);
@@ -54,6 +57,7 @@ public sealed class Takings
     public void Apply(Taken taken) => Total += taken.Cents;
 }
 
+[Authorize]
 public sealed class Till : ReplicatedJournaledGrain<Takings>, ITill
 {
     public Task Take(long cents)

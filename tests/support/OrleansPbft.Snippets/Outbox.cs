@@ -1,6 +1,7 @@
 // The code of docs/guides/outbox.md.
 using System.Net;
 using System.Net.Http.Json;
+using Microsoft.AspNetCore.Authorization;
 using OrleansPbft;
 using OrleansPbft.Testing;
 
@@ -13,6 +14,7 @@ public interface IInvoice : IReplicatedGrain, IGrainWithStringKey
     Task Pay(string to, long cents);
 }
 
+[Authorize(Roles = "accountant")]
 public sealed class Invoice : ReplicatedGrain, IInvoice
 {
     private string _status = "open";
@@ -37,6 +39,7 @@ public interface IFund : IReplicatedGrain, IGrainWithStringKey
     Task Value(DateOnly day);
 }
 
+[Authorize]
 public sealed class Fund : ReplicatedGrain, IFund
 {
     public Task Value(DateOnly day)
@@ -71,6 +74,7 @@ public static class Usage
     public static async Task Test()
     {
         var grains = new ReplicatedGrainTester(typeof(Invoice)) { Members = ["alice", "bob", "carol", "dave"] };
+        grains.SignInAs("ada", "accountant");
         await grains.GetGrain<IInvoice>("17").Pay("bob", 100);
         grains.AnswerOutbox<Payment, string>((payment, member) => "P1");
     }

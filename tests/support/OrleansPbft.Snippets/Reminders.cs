@@ -1,4 +1,5 @@
 // The code of docs/guides/events.md.
+using Microsoft.AspNetCore.Authorization;
 using OrleansPbft;
 
 namespace Snippets.Reminders;
@@ -8,6 +9,7 @@ public interface ISeat : IReplicatedGrain, IGrainWithStringKey
     Task Reserve(string guest);
 }
 
+[Authorize]
 public sealed class Seat : ReplicatedGrain, ISeat, IRemindable
 {
     private string? _guest;

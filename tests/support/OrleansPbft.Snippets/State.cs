@@ -68,6 +68,7 @@ public interface IBasket : IReplicatedGrain, IGrainWithStringKey
     Task<Guid> Add(string item, long cents);
 }
 
+[Authorize]
 public sealed class Basket(IOptions<Fees> options) : ReplicatedGrain, IBasket
 {
     [NonSerialized]
@@ -99,6 +100,7 @@ public interface ICashBook : IReplicatedGrain, IGrainWithStringKey
     Task<List<Posted>> Page(int from);
 }
 
+[Authorize]
 public sealed class CashBook : ReplicatedJournaledGrain<Totals>, ICashBook
 {
     public async Task<decimal> Post(decimal amount)
@@ -131,6 +133,7 @@ public static class NextVersion
         public void Apply(Booked booked) => Balance += booked.Cents / 100m;
     }
 
+    [Authorize]
     public sealed class CashBook : ReplicatedJournaledGrain<Totals>, ICashBook
     {
         public async Task<List<Booked>> Page(int from) =>

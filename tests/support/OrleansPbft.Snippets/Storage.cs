@@ -1,4 +1,5 @@
 // The code of docs/guides/storage.md.
+using Microsoft.AspNetCore.Authorization;
 using OrleansPbft;
 
 namespace Snippets.Storage;
@@ -11,6 +12,7 @@ public interface IDocument : IReplicatedGrain, IGrainWithStringKey
     Task Clear();
 }
 
+[Authorize]
 public sealed class Document : ReplicatedGrain, IDocument
 {
     private string _text = "";

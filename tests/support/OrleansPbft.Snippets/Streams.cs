@@ -37,6 +37,7 @@ public interface IListener : IReplicatedGrain, IGrainWithStringKey
     Task TuneOut();
 }
 
+[Authorize]
 public sealed class Listener : ReplicatedGrain, IListener
 {
     private StreamSubscriptionHandle<string>? _subscription;
@@ -60,6 +61,7 @@ public interface IResident : IGrainObserver
     Task OnRing(string visitor);
 }
 
+[Authorize]
 public sealed class Door : ReplicatedGrain, IDoor
 {
     private readonly HashSet<IResident> _residents = [];

@@ -49,6 +49,7 @@ public interface IPlayer : IReplicatedGrain, IGrainWithStringKey
     Task Bet(long cents);
 }
 
+[Authorize]
 public sealed class Player : ReplicatedGrain, IPlayer, IRemindable
 {
     private long _balance = 100;
