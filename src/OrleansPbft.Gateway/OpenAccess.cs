@@ -14,7 +14,7 @@ internal enum OpenAccess
     /// <summary>Every program on the silo's machine is an operator, unless the operators have tokens.</summary>
     HttpApi = 2,
 
-    /// <summary>Orleans' ports need no TLS beyond loopback, and the gateway of <c>PbftHost</c> admits its callers.</summary>
+    /// <summary>Orleans' ports need not authenticate callers beyond loopback, and the gateway of <c>PbftHost</c> admits its callers.</summary>
     OrleansPorts = 4,
 
     All = ClientPort | HttpApi | OrleansPorts,

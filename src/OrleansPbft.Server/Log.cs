@@ -288,7 +288,7 @@ internal static partial class Log
     [LoggerMessage(
         1478,
         LogLevel.Warning,
-        "Refused an Orleans client without TLS. To admit every program on this machine, set Pbft:Client:OpenAccess=OrleansPorts.{More}"
+        "Refused an Orleans client without TLS. To admit your clients, call UseSharedKeyTls(keyFile) in them and on all silos. To admit every program on this machine, set Pbft:Client:OpenAccess=OrleansPorts.{More}"
     )]
     public static partial void OrleansClientRefused(this ILogger log, string more);
 }

@@ -5,8 +5,8 @@ using System.Text.RegularExpressions;
 using Mono.Cecil;
 using Orleans.Connections.Security;
 using OrleansPbft.Client;
+using OrleansPbft.Gateway;
 using OrleansPbft.Security;
-using OrleansPbft.Server;
 
 namespace OrleansPbft.IntegrationTests;
 

@@ -99,6 +99,18 @@ internal static class TlsPolicy
         options.AllowTlsResume = false;
     }
 
+    /// <summary>True if a port verifies its callers' certificates against its own authorities, and not the system's.</summary>
+    public static bool TrustsOnlyOwnRoots(SslServerAuthenticationOptions options) =>
+        options.CertificateChainPolicy?.TrustMode == X509ChainTrustMode.CustomRootTrust;
+
+    /// <summary>Builds a certificate's chain, without trusting any authority. The caller disposes it.</summary>
+    public static X509Chain BuildChain(X509Certificate2 certificate)
+    {
+        var chain = new X509Chain { ChainPolicy = CreateOfflinePolicy(X509ChainTrustMode.CustomRootTrust) };
+        chain.Build(certificate);
+        return chain;
+    }
+
     /// <summary>Creates an HTTP handler for a replica's port. The caller disposes it.</summary>
     /// <param name="options">A result of <see cref="CreateClientOptions"/>.</param>
     public static SocketsHttpHandler CreatePinnedHandler(

@@ -4,6 +4,7 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using OrleansPbft;
 using OrleansPbft.Client;
+using OrleansPbft.Gateway;
 using OrleansPbft.Security;
 using OrleansPbft.Server;
 
@@ -85,8 +86,8 @@ public static class PbftSiloBuilderExtensions
     /// <exception cref="InvalidOperationException">The silo has replicas already.</exception>
     /// <remarks>
     /// The host's start fails with an <see cref="OptionsValidationException"/> if one of Orleans' ports is neither on
-    /// loopback nor secured with TLS, as by <c>UseReplicaTls</c>. If the member's replica already runs on another silo, the host's start fails with a
-    /// <see cref="CannotJoinException"/>.
+    /// loopback nor authenticates its callers with TLS, as with <c>UseReplicaTls</c> or <c>UseSharedKeyTls</c>. If the
+    /// member's replica already runs on another silo, the host's start fails with a <see cref="CannotJoinException"/>.
     /// </remarks>
     /// <example>
     /// <code>
@@ -137,7 +138,7 @@ public static class PbftSiloBuilderExtensions
     /// <summary>
     /// Secures the connections between the silos of an Orleans cluster with TLS. A silo with a replica
     /// authenticates itself with its member's identity key, and any other silo with the application's key from
-    /// <c>AddPbftClient</c>. No other key is admitted.
+    /// <c>AddPbftClient</c>. No other key is admitted. For the gateway, also call <c>UseSharedKeyTls</c>.
     /// </summary>
     /// <returns>The same builder, for chaining.</returns>
     /// <exception cref="ArgumentNullException"><paramref name="builder"/> is null.</exception>
@@ -193,15 +194,7 @@ public static class PbftSiloBuilderExtensions
                 membership.LivenessEnabled = false;
             })
             .Configure<SiloConnectionOptions>(static connections =>
-                connections.ConfigureSiloInboundConnection(static inbound =>
-                    inbound.Use(static _ =>
-                        static stranger =>
-                        {
-                            stranger.Abort();
-                            return Task.CompletedTask;
-                        }
-                    )
-                )
+                connections.ConfigureSiloInboundConnection(static inbound => inbound.Use(OrleansPortCheck.RefuseAll))
             )
             .Configure<SiloMessagingOptions>(static messaging =>
                 messaging.MaxEnqueuedRequestsHardLimit = MaxEnqueuedRequests

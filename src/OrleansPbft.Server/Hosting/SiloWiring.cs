@@ -284,6 +284,7 @@ internal static class SiloWiring
         Func<IServiceProvider, Membership?> members
     )
     {
+        builder.Services.AddSingleton(new SiloTls.WithReplicaKeys());
         return builder.Configure<SiloConnectionOptions>(connections =>
         {
             connections.ConfigureSiloInboundConnection(inbound => inbound.UseServerTls(TlsOf(inbound)));
