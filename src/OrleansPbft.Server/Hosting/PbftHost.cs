@@ -24,8 +24,9 @@ public static class PbftHost
     /// is not called with <c>--config</c>, because the members have agreed on their options in the cluster file.
     /// </param>
     /// <returns>
-    /// The process's exit code: 0 if the silo was stopped on request, 1 if it could not run or its replica has halted,
-    /// 2 if the configuration is invalid, and 3 if the cluster has been upgraded to another build of the application.
+    /// The process's exit code: 0 if the silo was stopped on request, 1 if it could not run, a hosted service has
+    /// failed or its replica has halted, 2 if the configuration is invalid, and 3 if the cluster has been upgraded to
+    /// another build of the application.
     /// </returns>
     /// <example>A complete Program.cs: <code>return OrleansPbft.PbftHost.Run(args);</code></example>
     public static int Run(

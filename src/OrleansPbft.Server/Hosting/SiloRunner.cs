@@ -31,6 +31,7 @@ internal static class SiloRunner
             return SiloExitCode.Done;
         }
 
+        var hasStarted = false;
         try
         {
             using var watchdog = new ShutdownWatchdog(); // it also covers the disposal of the application
@@ -51,12 +52,13 @@ internal static class SiloRunner
                 .CreateInstance<StartupBanner>(app.Services)
                 .Describe([.. app.Urls], isTerminal);
             StandardStreams.WriteWithoutBlocking(output, banner);
-            await app.WaitForShutdownAsync();
+            hasStarted = true;
+            await app.WaitForShutdownAsync(); // this throws the failure of a BackgroundService
             return Environment.ExitCode == SiloExitCode.Upgrade ? SiloExitCode.Upgrade
                 : hasHalted || Environment.ExitCode == SiloExitCode.Failure ? SiloExitCode.Failure
                 : SiloExitCode.Done;
         }
-        catch (OptionsValidationException refused)
+        catch (OptionsValidationException refused) when (!hasStarted)
         {
             var problems = refused.Failures.Distinct(StringComparer.Ordinal).ToArray();
             await errors.WriteLineAsync(
@@ -66,7 +68,8 @@ internal static class SiloRunner
                 await errors.WriteLineAsync($"  * {problem}");
             return SiloExitCode.BadConfiguration;
         }
-        catch (InvalidDataException unreadable) when (unreadable.InnerException is FormatException or JsonException)
+        catch (InvalidDataException unreadable)
+            when (!hasStarted && unreadable.InnerException is FormatException or JsonException)
         {
             await errors.WriteLineAsync(
                 $"The configuration cannot be read. Nothing was started. {unreadable.Message} {unreadable.GetBaseException().Message}"
@@ -84,6 +87,11 @@ internal static class SiloRunner
                 $"{taken.Message.TrimEnd('.')}. Another program uses that port. Is a silo already running? Stop it, or give this one another address: --Urls=http://127.0.0.1:5081"
             );
             return SiloExitCode.Failure;
+        }
+        catch (Exception failure) // otherwise the process would abort, and could leave its keys in a core dump
+        {
+            await errors.WriteLineAsync($"The silo {(hasStarted ? "has failed" : "could not start")}: {failure}");
+            return Environment.ExitCode == SiloExitCode.Upgrade ? SiloExitCode.Upgrade : SiloExitCode.Failure;
         }
     }
 
@@ -128,7 +136,7 @@ internal static class SiloRunner
               --Pbft:Telemetry:Console=true         print each traced span (in Development)
               --Pbft:Telemetry:SampleRatio=1        trace every request
 
-            exit codes: 0 stopped on request, 1 could not run or has halted, 2 wrong configuration, {SiloExitCode.Upgrade} the cluster has switched to another program
+            exit codes: 0 stopped on request, 1 could not run, has failed or has halted, 2 wrong configuration, {SiloExitCode.Upgrade} the cluster has switched to another program
 
             """;
 
@@ -251,6 +259,14 @@ internal static class SiloRunner
         }
         catch (OperationCanceledException) when (app.Lifetime.ApplicationStopping.IsCancellationRequested)
         {
+            // A BackgroundService that fails also cancels the start.
+            await Task.WhenAll(
+                app.Services.GetServices<IHostedService>()
+                    .OfType<BackgroundService>()
+                    .Select(static worker =>
+                        worker.ExecuteTask is { IsFaulted: true } failed ? failed : Task.CompletedTask
+                    )
+            );
             return false;
         }
         catch (AddressInUseException taken)
