@@ -44,6 +44,7 @@ internal sealed class ConsoleProgram
         try
         {
             settings = new();
+            SiloHttp.Token = settings.Token;
         }
         catch (InvalidDataException wrong)
         {
@@ -53,7 +54,6 @@ internal sealed class ConsoleProgram
 
         if (settings.Folder is not null)
             PrepareTls();
-        SiloHttp.Token = settings.Token;
         using var telemetry = ConsoleTelemetry.Start(settings.All, io.Errors);
         await using var session = new ConsoleSession(io.Errors);
         // Compiling the definitions of all commands is slow. Only help, errors, completion and the prompt need them.

@@ -10,6 +10,9 @@ internal sealed record TableLoad(string Grain, string Method, string File, Table
     private const int MaxShownRows = 5;
     private const int ProgressEveryRows = 100;
 
+    /// <summary>The beginnings of paths that name a stream of this process, and no place in a folder.</summary>
+    private static readonly string[] PipePaths = ["/dev/stdin", "/dev/fd/", "/proc/", @"\\.\pipe\"];
+
     /// <summary>Null for the default, which is beside the table.</summary>
     public string? ProgressPath { get; init; }
 
@@ -26,6 +29,10 @@ internal sealed record TableLoad(string Grain, string Method, string File, Table
         CancellationToken cancellationToken
     )
     {
+        if (ProgressPath is null && !IsDryRun && PipePaths.Any(pipe => File.StartsWith(pipe, StringComparison.Ordinal)))
+            throw new UsageException(
+                $"{File} is a pipe, so the load cannot keep its progress beside it. Name a file for that, as in --progress table.progress, and give the same one to continue."
+            );
         var schema = await grains.GetSchemaAsync(Grain, Method, cancellationToken);
         using var file = await TableFile.OpenAsync(File, cancellationToken);
         using var table = new CallTable(file, schema, Format, maxRequestBytes);

@@ -21,10 +21,19 @@ internal static class SiloHttp
     /// <c>Pbft:Http:Token</c>. It lasts until the asynchronous method that has set it ends, so the token of one command
     /// never reaches the silo of the next.
     /// </summary>
+    /// <exception cref="InvalidDataException">The value, without the white space around it, is not one token.</exception>
     public static string? Token
     {
         get => CurrentToken.Value;
-        set => CurrentToken.Value = value;
+        set =>
+            CurrentToken.Value = value?.Trim() switch
+            {
+                null or "" => null,
+                var token when !token.AsSpan().ContainsAnyExceptInRange('!', '~') => token,
+                _ => throw new InvalidDataException(
+                    "Pbft__Client__Token, or the folder's file token, must give one token of visible ASCII characters. Leave out any name, and other operators' lines."
+                ),
+            };
     }
 
     /// <summary>Creates a handler for the HTTP API. The caller disposes it.</summary>

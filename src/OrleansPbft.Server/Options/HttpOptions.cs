@@ -30,7 +30,11 @@ internal sealed class HttpOptions
     /// <summary>
     /// The bearer token that reaches only grains. By default the member's file <c>application-token</c>.
     /// </summary>
-    public string ApplicationToken { get; set; } = "";
+    public string ApplicationToken
+    {
+        get;
+        set => field = value.TrimEnd('\r', '\n');
+    } = "";
 
     /// <summary>
     /// The bearer tokens that reach only the client port, one on each line. By default the member's file

@@ -206,6 +206,17 @@ public sealed class TableLoadTests : IDisposable
         Assert.Contains("above the header in line 3 was skipped", output.Text, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("/dev/stdin")]
+    [InlineData("/dev/fd/63")]
+    [InlineData("/proc/self/fd/11")]
+    public async Task A_table_from_a_pipe_needs_a_place_for_its_progress(string pipe)
+    {
+        var refusal = await Assert.ThrowsAsync<UsageException>(() => _rig.RunAsync(TableRig.OfTills(pipe)));
+
+        Assert.Contains("--progress", refusal.Message, StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task A_run_that_is_creating_the_progress_file_excludes_a_second_run()
     {
