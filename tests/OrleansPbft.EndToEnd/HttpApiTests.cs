@@ -238,7 +238,8 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
 
     [Theory]
     [InlineData("""{"value":5}""", "$.value")]
-    [InlineData("""{"value":null}""", "either value or valueBase64")]
+    [InlineData("""{"value":null}""", "$.value")]
+    [InlineData("""{"value":"a","ifVersion":null}""", "$.ifVersion")]
     [InlineData("""{}""", "either value or valueBase64")]
     [InlineData("""{"value":"a","valueBase64":"YQ=="}""", "either value or valueBase64")]
     [InlineData("""{"valueBase64":"no-base64!"}""", "$.valueBase64")]

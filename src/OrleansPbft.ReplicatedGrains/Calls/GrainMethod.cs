@@ -271,24 +271,24 @@ internal sealed class GrainMethod
         return values;
     }
 
-    /// <summary>
-    /// Makes the arguments of a call from the body of an HTTP request. A null for an optional parameter that cannot be
-    /// null counts as omitted.
-    /// </summary>
-    /// <exception cref="OperationRejectedException">A required argument is missing, or a name is unknown.</exception>
+    /// <summary>Makes the arguments of a call from the body of an HTTP request.</summary>
+    /// <exception cref="OperationRejectedException">
+    /// A required argument is missing, a name is unknown, or null stands in for an optional argument.
+    /// </exception>
     public GrainArgument[] NameArguments(IReadOnlyDictionary<string, JsonElement> named)
     {
         RequireNames([.. named.Keys], skipsUnknown: false);
-        return
-        [
-            .. ParameterNames
-                .Where(
-                    (name, i) =>
-                        named.TryGetValue(name, out var given)
-                        && !(given.ValueKind == JsonValueKind.Null && _isNeverNull[i] && _parameters[i].HasDefaultValue)
-                )
-                .Select(name => GrainArgument.Of(name, named[name])),
-        ];
+        foreach (var (i, name) in ParameterNames.Index())
+        {
+            if (
+                _isNeverNull[i]
+                && _parameters[i].HasDefaultValue
+                && named.GetValueOrDefault(name).ValueKind == JsonValueKind.Null
+            )
+                throw Refuse(i, new("is null. Send a value, or leave it out for its default."));
+        }
+
+        return [.. ParameterNames.Where(named.ContainsKey).Select(name => GrainArgument.Of(name, named[name]))];
     }
 
     /// <summary>Copies the arguments of a call between grains.</summary>

@@ -127,8 +127,12 @@ internal sealed class GrainCaller(HttpContext http, GrainUser? user) : IEndpoint
         try
         {
             // Clients disagree on the encoding of other characters in a header, so one name could arrive as another.
-            return Ascii.IsValid(text) && JsonSerializer.Deserialize<UserHeader>(text, GrainClient.Json) is { } user
-                ? new(user.Name, user.Roles ?? [])
+            return
+                Ascii.IsValid(text)
+                && JsonSerializer.Deserialize<UserHeader>(text, GrainClient.Json)
+                    is { Name: { } name, Roles: { } roles }
+                && Array.TrueForAll(roles, static role => role is not null)
+                ? new(name, roles)
                 : throw Malformed();
         }
         catch (JsonException)
@@ -140,5 +144,8 @@ internal sealed class GrainCaller(HttpContext http, GrainUser? user) : IEndpoint
             new($"The header {Header} must be {Form}. Write other characters as \\uXXXX.");
     }
 
-    private sealed record UserHeader(string Name, string[]? Roles = null);
+    private sealed record UserHeader(string Name)
+    {
+        public string[] Roles { get; init; } = [];
+    }
 }

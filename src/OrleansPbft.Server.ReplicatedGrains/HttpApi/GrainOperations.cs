@@ -166,17 +166,16 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
         return new(name, document);
     }
 
-    /// <remarks>
-    /// An optional parameter is nullable. Otherwise a generated class could not leave the argument out, and would send
-    /// 0 or false in place of the parameter's default.
-    /// </remarks>
     private OpenApiSchema ArgumentsOf(GrainMethod method, string title)
     {
         List<SchemaMember> members = [];
         foreach (var (parameter, codec) in method.Parameters)
         {
             var declared = _nullability.Create(parameter);
-            var schema = parameter.HasDefaultValue ? OrNull(ValueOf(codec, declared)) : SchemaOf(codec, declared);
+            var schema =
+                !parameter.HasDefaultValue ? SchemaOf(codec, declared)
+                : declared.WriteState == NullabilityState.NotNull ? OrAbsent(ValueOf(codec, declared))
+                : OrNull(ValueOf(codec, declared));
             members.Add(new(parameter.Name!, schema, IsRequired: !parameter.HasDefaultValue));
         }
 

@@ -254,7 +254,8 @@ internal static class GrainsApi
     {
         try
         {
-            var named = silo.GrainClasses.Get(grain).Get(method).Method.NameArguments(arguments ?? []);
+            var given = NullInput.CheckBody(arguments, http) ?? [];
+            var named = silo.GrainClasses.Get(grain).Get(method).Method.NameArguments(given);
             return CallAsync(new(grain, key, method, named), caller, silo, http, cancelled);
         }
         catch (OperationRejectedException refusal)

@@ -25,8 +25,10 @@ internal static class GrainsHttpApi
     public static void Add(IServiceCollection server)
     {
         server.ConfigureHttpJsonOptions(static json =>
-            json.SerializerOptions.TypeInfoResolverChain.Insert(0, GrainsJson.Default)
-        );
+        {
+            json.SerializerOptions.TypeInfoResolverChain.Insert(0, GrainsJson.Default);
+            json.SerializerOptions.Converters.Add(new CallBodyJson());
+        });
         server.AddProblemDetails(static problems => problems.CustomizeProblemDetails += ExplainMediaType);
         server.AddOpenApi("v1", static openApi => openApi.AddDocumentTransformer(
                 static (document, context, _) =>
@@ -94,7 +96,7 @@ internal static class GrainsHttpApi
             new("key", text),
             new("call", text),
             new("args", ArrayOf(new OpenApiSchema())),
-            new("id", OrNull(ScalarOf(typeof(string))), IsRequired: false),
+            new("id", OrAbsent(ScalarOf(typeof(string))), IsRequired: false),
         ]);
     }
 }

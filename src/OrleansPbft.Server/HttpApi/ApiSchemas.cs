@@ -68,6 +68,19 @@ internal static class ApiSchemas
         return inline;
     }
 
+    /// <summary>Describes a property that may be left out, but may not be null.</summary>
+    /// <remarks>
+    /// The type allows null, which <c>not</c> then forbids. Otherwise a generated class could not leave the property out,
+    /// and would send 0 or false in place of its default.
+    /// </remarks>
+    /// <inheritdoc cref="OrNull" path="/param"/>
+    public static OpenApiSchema OrAbsent(IOpenApiSchema schema)
+    {
+        var optional = OrNull(schema);
+        optional.Not = new OpenApiSchema { Type = JsonSchemaType.Null };
+        return optional;
+    }
+
     /// <summary>Adds what ASP.NET Core cannot infer: extension members, and the output of custom converters.</summary>
     public static void Complete(IDictionary<string, IOpenApiSchema> schemas)
     {
@@ -78,7 +91,10 @@ internal static class ApiSchemas
         var text = ScalarOf(typeof(string));
         var counter = OrNull(new OpenApiSchema { Type = JsonSchemaType.Integer, Format = "int64" });
         schemas["ReadOnlyMemoryOfbyte"] = ScalarOf(typeof(byte[]));
-        schemas[nameof(IncrementRequest)].Properties!["by"] = OrNull(ScalarOf(typeof(long)));
+        schemas[nameof(IncrementRequest)].Properties!["by"] = OrAbsent(ScalarOf(typeof(long)));
+        var put = schemas[nameof(PutRequest)].Properties!;
+        foreach (var name in put.Keys.ToArray())
+            put[name] = OrAbsent(put[name]);
         schemas[nameof(EntryIncremented)].Properties!["value"] = ScalarOf(typeof(long));
         schemas[nameof(ProblemDetails)] = ObjectOf([
             .. OptionalMembersOf(schemas[nameof(ProblemDetails)]),

@@ -45,15 +45,27 @@ internal abstract record Agreed
 internal sealed record PutRequest
 {
     /// <summary>The value as text, kept as UTF-8; at most 65536 bytes.</summary>
-    public string? Value { get; init; }
+    public string? Value
+    {
+        get;
+        set => field = value ?? throw NullInput.Refuse();
+    }
 
     /// <summary>The value as bytes in base64.</summary>
-    public byte[]? ValueBase64 { get; init; }
+    public byte[]? ValueBase64
+    {
+        get;
+        set => field = value ?? throw NullInput.Refuse();
+    }
 
     /// <summary>
     /// Write only if the key-value store's entry for the key has this version. 0: only if the key has no entry.
     /// </summary>
-    public long? IfVersion { get; init; }
+    public long? IfVersion
+    {
+        get;
+        set => field = value ?? throw NullInput.Refuse();
+    }
 }
 
 /// <summary>The body of <c>POST /v1/kv/{key}/increment</c>.</summary>
@@ -61,7 +73,11 @@ internal sealed record IncrementRequest
 {
     /// <summary>The number to add; 1 by default.</summary>
     [JsonNumberHandling(JsonNumberHandling.AllowReadingFromString)]
-    public long? By { get; init; }
+    public long? By
+    {
+        get;
+        set => field = value ?? throw NullInput.Refuse();
+    }
 }
 
 /// <summary>The response after an entry of the key-value store was written.</summary>

@@ -127,7 +127,8 @@ internal static class KeyValueApi
     )
     {
         key = KeyInPath.Read(context, key);
-        var answer = await StoreOf(context, silo).IncrementAsync(key, request?.By ?? 1, cancelled);
+        var by = NullInput.CheckBody(request, context)?.By ?? 1;
+        var answer = await StoreOf(context, silo).IncrementAsync(key, by, cancelled);
         if (answer.Result.Status != KeyValueStatus.Written)
             return Refuse(key, answer);
         return long.TryParse(answer.Result.Value.Span, out var number)

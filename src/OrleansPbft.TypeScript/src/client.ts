@@ -163,10 +163,11 @@ export class SigningClient<Api extends Grains = Grains> {
       read: (call, args = {}, options) => this.#read({ grain, key, call, args }, options),
       state: (options) => this.#read(builtIn('GetState', grain, key), options),
       // Silos of 1.0.0 omit call ids without the two flags. Replicas refuse an unknown field of the query.
-      history: async (query, options) =>
-        toPage(
-          await this.#read(builtIn(readHistory, grain, key, { ...query, withCallIds: undefined }, true, true), options),
-        ),
+      history: async (query = {}, options) => {
+        refuseNulls({ query, ...query });
+        const call = builtIn(readHistory, grain, key, { ...query, withCallIds: undefined }, true, true);
+        return toPage(await this.#read(call, options));
+      },
     };
   }
 
@@ -191,6 +192,7 @@ export class SigningClient<Api extends Grains = Grains> {
    * @param id The {@link CallOptions.id} of the call.
    */
   async outcome(id: string, { client, user, ...options }: OutcomeOptions = {}): Promise<Proven<CallIdOutcome>> {
+    refuseNulls({ client, user });
     const { value, receipt } = await this.#read(builtIn('GetOutcome', id, client ?? null, user ?? null), options);
     return { value: { result: null, reason: null, ...(value as Partial<CallIdOutcome>) } as CallIdOutcome, receipt };
   }
@@ -279,6 +281,12 @@ function copyOf(request: CallRequest): CallRequest {
   if (typeof request.call.args !== 'object' || request.call.args === null)
     throw new TypeError("Pass the arguments as an object with the parameters' names, such as { cents: 100 }.");
   return JSON.parse(toJson(request)) as CallRequest;
+}
+
+/** The replicas would take null for the default, such as the asker's own call, or a proof that reveals all parts. */
+function refuseNulls(options: object): void {
+  for (const [name, value] of Object.entries(options))
+    if (value === null) throw new TypeError(`'${name}' is null. Pass a value, or leave it out.`);
 }
 
 const repeat = (id: string) => `Repeat it with the same id, ${id}, and never with a new one.`;

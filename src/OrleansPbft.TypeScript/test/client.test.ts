@@ -32,6 +32,15 @@ test('a token names the cluster, the relay, the call and an expiry', async (cont
   });
 });
 
+test('null never selects the default of an option', async () => {
+  const client = await fake.connect((token) => fake.receipt(token, returned('null')));
+
+  for (const name of ['after', 'number', 'parts'])
+    await assert.rejects(account.history({ [name]: null }), { name: 'TypeError', message: /is null/ });
+  for (const name of ['client', 'user'])
+    await assert.rejects(client.outcome('deal-77', { [name]: null }), { name: 'TypeError', message: /is null/ });
+});
+
 test('a user learns her name and roles only from the receipt of her own read', async () => {
   const own = { id: '1', name: 'ada@bank', roles: ['teller'] };
   let receipt: ReturnType<typeof fake.receipt> | undefined;

@@ -101,7 +101,8 @@ public sealed class GeneratedClientTests : IAsyncLifetime
             "/JsonLibraryVersion:10.0",
             "/JsonPolymorphicSerializationStyle:SystemTextJson",
             "/JsonSerializerSettingsTransformationMethod:Json.Configure",
-            "/DateType:System.DateOnly"
+            "/DateType:System.DateOnly",
+            "/UseRequiredKeyword:true"
         );
 
     [Fact]

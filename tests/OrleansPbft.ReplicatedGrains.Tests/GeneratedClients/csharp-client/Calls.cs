@@ -6,6 +6,7 @@ using System.Net.Http;
 using System.Net.ServerSentEvents;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
 using System.Threading.Tasks;
 using Xunit;
 
@@ -64,7 +65,7 @@ public static class Calls
         var refusal = await RefusalOfAsync(desk.RenumberAsync(Key, null, null, null, new() { By = -1 }));
         Assert.Equal(("rejected", "An id cannot shrink."), (refusal.Code, refusal.Detail));
 
-        string nothing = (await desk.DescribeAsync(Key, null, null, new())).Answer;
+        string nothing = (await desk.DescribeAsync(Key, null, null, new() { Urgencies = null })).Answer;
         Assert.Null(nothing);
         var urgencies = new Dictionary<string, Urgency> { ["a"] = Urgency.VeryHigh };
         var described = desk.DescribeAsync(Key, null, null, new() { Urgencies = urgencies });
@@ -107,5 +108,14 @@ internal static class Json
             NumberHandling =
                 JsonNumberHandling.AllowReadingFromString | JsonNumberHandling.AllowNamedFloatingPointLiterals,
             Converters = { new JsonStringEnumConverter() },
+            TypeInfoResolver = new DefaultJsonTypeInfoResolver { Modifiers = { OmitUnset } },
         };
+
+    // The silo refuses null in place of an optional input.
+    private static void OmitUnset(JsonTypeInfo type)
+    {
+        if (type.Type.Name is "PutRequest" or "IncrementRequest" or "GrainCall" || type.Type.Name.EndsWith("Arguments"))
+            foreach (var property in type.Properties.Where(property => !property.IsRequired))
+                property.ShouldSerialize = (_, value) => value is not null;
+    }
 }

@@ -113,6 +113,25 @@ public sealed partial class HttpCallerTests
         );
     }
 
+    [Theory]
+    [InlineData("""PUT kv/null {"value":"a","ifVersion":null}""")]
+    [InlineData("""PUT kv/null {"value":"a","valueBase64":null}""")]
+    [InlineData("""PUT kv/null {"value":null,"valueBase64":"YQ=="}""")]
+    [InlineData("""POST kv/null/increment {"by":null}""")]
+    [InlineData("""POST grains {"grain":"CallerEchoGrain","key":"null","call":"Note","args":[],"id":null}""")]
+    [InlineData("POST grains/CallerEchoGrain/Note?key=null null")]
+    public async Task Null_never_stands_for_an_input_that_is_left_out(string line)
+    {
+        Assert.Contains("Send a", await DetailAsync(line));
+        Assert.Empty(await SeenByAsync("null"));
+    }
+
+    [Theory]
+    [InlineData("""{"name":"eve@web","roles":null}""")]
+    [InlineData("""{"name":"eve@web","roles":[null]}""")]
+    public async Task A_users_roles_are_never_null(string user) =>
+        Assert.Contains("must be JSON", await DetailAsync("GET grains/caller", (GrainCaller.Header, user)));
+
     private static string NoteOf(string key, string? id = null) =>
         Untyped(ExecutedGrains.CallOf<CallerEchoGrain>(nameof(ICallerEchoGrain.Note)) with { Key = key, Id = id });
 
