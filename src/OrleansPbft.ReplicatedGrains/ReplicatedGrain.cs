@@ -325,6 +325,7 @@ public abstract class ReplicatedGrain : IGrainBase, IGrainInstance
         where TGrain : IReplicatedGrain =>
         GrainRecord.ListKeys(
             Transaction.State,
+            Transaction.Format,
             Transaction.Classes.Get(GrainInterface.Of(typeof(TGrain)).Name).Name,
             after,
             limit

@@ -4,7 +4,7 @@ namespace OrleansPbft.GrainStore;
 
 /// <summary>
 /// Describes a non-empty durable collection in the <see cref="GrainRecord"/>. The collection's entries are stored under
-/// separate keys. The header is stored as <c>[id, count, head]</c>.
+/// separate keys. The header is stored as <c>[id, count, head]</c>, followed by <c>moves</c> unless that is 0.
 /// </summary>
 /// <param name="Id">
 /// The value of the replicated state's write counter at which the collection got its first entry. The id is part of the
@@ -12,7 +12,8 @@ namespace OrleansPbft.GrainStore;
 /// deleted.
 /// </param>
 /// <param name="Head">For a queue, the index of its oldest element.</param>
-internal readonly record struct CollectionHeader(long Id, int Count, long Head)
+/// <param name="Moves">For a list, how often elements have changed their places, from <see cref="GrainFormat.GuardsCursors"/> on.</param>
+internal readonly record struct CollectionHeader(long Id, int Count, long Head, long Moves = 0)
 {
     public const string Entries = "~entry/";
 
@@ -28,8 +29,9 @@ internal readonly record struct CollectionHeader(long Id, int Count, long Head)
         var reader = new ReadOnlySpanReadBuffer(bytes.Span);
         try
         {
-            return reader.ReadArrayHeader() == 3
-                ? new(reader.ReadInt64(), reader.ReadInt32(), reader.ReadInt64())
+            var members = reader.ReadArrayHeader();
+            return members is 3 or 4
+                ? new(reader.ReadInt64(), reader.ReadInt32(), reader.ReadInt64(), members == 4 ? reader.ReadInt64() : 0)
                 : throw StoredForm.Damaged();
         }
         catch (Exception failure) when (StoredForm.IsDamage(failure))
@@ -51,10 +53,12 @@ internal readonly record struct CollectionHeader(long Id, int Count, long Head)
     public byte[] Encode()
     {
         using var buffer = MessagePackBuffer.Rent();
-        buffer.Bytes.WriteArrayHeader(3);
+        buffer.Bytes.WriteArrayHeader(Moves == 0 ? 3 : 4);
         buffer.Bytes.WriteInt64(Id);
         buffer.Bytes.WriteInt32(Count);
         buffer.Bytes.WriteInt64(Head);
+        if (Moves != 0)
+            buffer.Bytes.WriteInt64(Moves);
         return buffer.Bytes.WrittenSpan.ToArray();
     }
 

@@ -21,6 +21,9 @@ internal readonly record struct GrainFormat(int Version)
     /// <summary>The entries of histories have call ids.</summary>
     public bool RecordsCallIds => IsFrom(2);
 
+    /// <summary>A list counts the moves of its elements, and no cursor of a page lets its reader skip an entry or a key.</summary>
+    public bool GuardsCursors => IsFrom(3);
+
     /// <summary>The change feed has the entries of histories.</summary>
     public bool FeedsHistory => IsFrom(2);
 

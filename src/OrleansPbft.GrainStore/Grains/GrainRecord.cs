@@ -101,8 +101,8 @@ internal sealed class GrainRecord
 
     /// <summary>Lists the grains of a type that exist.</summary>
     /// <exception cref="OperationRejectedException">The limit is out of range.</exception>
-    public static KeyPage ListKeys(ServiceState state, string type, string? after, int limit) =>
-        KeyPages.List(state, type + "/", after, limit);
+    public static KeyPage ListKeys(ServiceState state, GrainFormat format, string type, string? after, int limit) =>
+        KeyPages.List(state, format, type + "/", after, limit);
 
     /// <summary>Joins members that are encoded already into a map.</summary>
     public static byte[] Join(List<(string Name, ReadOnlyMemory<byte> Bytes)> members)

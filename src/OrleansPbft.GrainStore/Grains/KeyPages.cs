@@ -7,14 +7,30 @@ internal static class KeyPages
     private const int MaxChars = 16_000; // so that a page fits into a result, even if every character is escaped
 
     /// <summary>Lists the keys that follow a prefix in the state.</summary>
+    /// <remarks>
+    /// The cursor is the last key of the previous page. With <see cref="GrainFormat.GuardsCursors"/>, an empty cursor means the first
+    /// page, although a key may be empty. So a key that has only spaces, or nothing, takes one more space as a cursor.
+    /// </remarks>
     /// <inheritdoc cref="Take" path="/exception"/>
     public static KeyPage List(
         ServiceState state,
+        GrainFormat format,
         string prefix,
         string? after,
         int limit,
         Func<string, bool>? accept = null
-    ) => Take(state.Keys(prefix, after is null ? "" : after + '\0').Select(static key => (key, key)), limit, accept);
+    )
+    {
+        var last = after is not null && IsPadded(after) ? (after is "" ? null : after[1..]) : after;
+        var page = Take(
+            state.Keys(prefix, last is null ? "" : last + '\0').Select(static key => (key, key)),
+            limit,
+            accept
+        );
+        return page.Next is { } next && IsPadded(next) ? new(page.Keys, next + ' ') : page;
+
+        bool IsPadded(string text) => format.GuardsCursors && !text.AsSpan().ContainsAnyExcept(' ');
+    }
 
     /// <param name="accept">Gets each key, and may end the page before any key but the first.</param>
     /// <returns>A page whose <see cref="KeyPage.Next"/> is the row of its last key, so it shows nothing of a later grain.</returns>

@@ -75,7 +75,8 @@ internal class IndexRows(ServiceState state, string grain, string prefix)
         return old is Failed && Status.Unindexed == 0;
     }
 
-    public KeyPage ListUnindexed(string? after, int limit) => KeyPages.List(state, prefix + Unindexed, after, limit);
+    public KeyPage ListUnindexed(GrainFormat format, string? after, int limit) =>
+        KeyPages.List(state, format, prefix + Unindexed, after, limit);
 
     private static string? ReadTerm(ReadOnlyMemory<byte>? stored) =>
         stored is { } bytes ? Formats.Text.Decode(bytes) : null;

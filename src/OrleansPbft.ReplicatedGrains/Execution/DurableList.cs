@@ -11,7 +11,11 @@ internal sealed class DurableList<T>(GrainActivation activation, GrainFacet face
     public T this[int index]
     {
         get => GetExisting<T>(KeyOf(index, Count));
-        set => Put(KeyOf(index, Count), value);
+        set
+        {
+            Put(KeyOf(index, Count), value);
+            CountMove(); // the value may come from another place, as in a sort
+        }
     }
 
     public void Add(T item) => Put(OrderedKey.Encode(Count), item);
@@ -23,13 +27,18 @@ internal sealed class DurableList<T>(GrainActivation activation, GrainFacet face
         Put(key, item); // before any element moves, because the item may be refused
         foreach (var element in later)
             Put(OrderedKey.Encode(++index), element);
+        if (later is not [])
+            CountMove();
     }
 
     public void RemoveAt(int index)
     {
         KeyOf(index, Count); // throws if it is out of range
+        var isLast = index == Count - 1;
         for (; index < Count - 1; index++)
-            this[index] = this[index + 1];
+            Put(OrderedKey.Encode(index), this[index + 1]);
+        if (!isLast)
+            CountMove();
         RequireConsistent(RemoveEntry(OrderedKey.Encode(index)), "a list has no gaps");
     }
 

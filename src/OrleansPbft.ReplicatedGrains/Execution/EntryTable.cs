@@ -159,6 +159,16 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
             _loaded[key] = entry;
     }
 
+    /// <summary>Notes that elements have changed their places, which ends the cursors of readers but no enumeration.</summary>
+    protected void CountMove()
+    {
+        if (!activation.Transaction.Format.GuardsCursors)
+            return;
+        var moved = Header with { Moves = unchecked(Header.Moves + 1) };
+        _header = moved;
+        activation.Record.Set(facet.Member, moved.Encode());
+    }
+
     protected bool RemoveEntry(string key)
     {
         activation.RequireWriter("change a collection");

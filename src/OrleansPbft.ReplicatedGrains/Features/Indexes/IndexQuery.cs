@@ -49,7 +49,8 @@ internal sealed class IndexQuery(GrainTransaction transaction, GrainClass grain,
         [.. grain.Indexes.Where(index => MayQuery(index, transaction.CallerInfo?.Name)).Select(StatusOf)];
 
     public KeyPage ListUnindexed(string name, string? after, int limit) =>
-        Open(RequireReadable(name, owner: null))?.ListUnindexed(after, limit) ?? KeyPages.Take([], limit);
+        Open(RequireReadable(name, owner: null))?.ListUnindexed(transaction.Format, after, limit)
+        ?? KeyPages.Take([], limit);
 
     /// <summary>Stands for the grains that an index lacks, so that work which needs them is held in a channel of its own.</summary>
     private static GrainPath UnindexedOf(GrainIndex index) => new("$unindexed", $"{index}");

@@ -73,7 +73,13 @@ internal sealed class MigrationFeature : CheckedFeature
     {
         var (grain, state) = (call.RequireReadable(GrainData.Keys), call.Transaction.State);
         var progress = new MigrationStore(state, grain).Progress;
-        var keys = KeyPages.List(state, progress.Failures, call.Argument<string?>(1), MaxListedFailures);
+        var keys = KeyPages.List(
+            state,
+            call.Transaction.Format,
+            progress.Failures,
+            call.Argument<string?>(1),
+            MaxListedFailures
+        );
         var showsErrors =
             call.Transaction.Caller is null
             || grain.AllowsRead(GrainData.State, call.Transaction.CallerInfo, isOwner: false);

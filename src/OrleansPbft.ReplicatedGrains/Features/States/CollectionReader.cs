@@ -9,17 +9,25 @@ internal sealed class CollectionReader(GrainTransaction transaction, GrainClass 
     private const int PageBytes = 100 << 10;
 
     private const int MaxEntries = 1000;
+    private const char StampMark = '.'; // which Base64 lacks
 
     private readonly GrainFacet _facet = FindCollection(grain, query.Collection);
     private readonly StateView _view = new(transaction, nameof(GrainCall.ReadEntries));
 
     private GrainRecord Record => field ??= new(transaction.State.FindBytes($"{path}"));
 
+    /// <summary>Null if there are no entries.</summary>
+    private CollectionHeader? Header =>
+        field ??= Record.Find(_facet.Member) is { } header ? CollectionHeader.Parse(header) : null;
+
     /// <summary>The key prefix of the entries; null if there are none.</summary>
-    private string? Prefix =>
-        field ??= Record.Find(_facet.Member) is { } header
-            ? CollectionHeader.Parse(header).PrefixIn(path, _facet.Name)
-            : null;
+    private string? Prefix => field ??= Header?.PrefixIn(path, _facet.Name);
+
+    /// <summary>Ends each cursor that is a position, and changes when positions change their meaning. Otherwise empty.</summary>
+    private string Stamp =>
+        transaction.Format.GuardsCursors && _facet.KeyOfEntry is null && Header is { } header
+            ? FormattableString.Invariant($"{StampMark}{header.Id}{StampMark}{header.Moves}")
+            : "";
 
     /// <exception cref="OperationRejectedException">The limit, the range or the cursor is invalid.</exception>
     public EntryPageDocument Read()
@@ -41,7 +49,7 @@ internal sealed class CollectionReader(GrainTransaction transaction, GrainClass 
 
         return new(entries, CursorAfter(entries.Count));
 
-        string? CursorAfter(int count) => count < rows.Count ? KeyBounds.CursorOf(rows[count - 1].Key) : null;
+        string? CursorAfter(int count) => count < rows.Count ? KeyBounds.CursorOf(rows[count - 1].Key) + Stamp : null;
     }
 
     /// <summary>Copies the entries that <see cref="Read"/> needs. No code of the application runs.</summary>
@@ -67,7 +75,7 @@ internal sealed class CollectionReader(GrainTransaction transaction, GrainClass 
         if (query.Limit is < 1 or > MaxEntries)
             throw new OperationRejectedException($"A page has 1 to {MaxEntries} entries, not {query.Limit}.");
 
-        var (from, to, isDescending) = _facet.Resolve(query.Range, transaction.Reader).After(query.After);
+        var (from, to, isDescending) = _facet.Resolve(query.Range, transaction.Reader).After(WithoutStamp(query.After));
         List<(string, ReadOnlyMemory<byte>)> rows = [];
         var bytes = 0;
         foreach (var key in Prefix is { } prefix ? transaction.State.Keys(prefix, from, to, isDescending) : [])
@@ -81,6 +89,19 @@ internal sealed class CollectionReader(GrainTransaction transaction, GrainClass 
         }
 
         return (rows, rows.Count);
+    }
+
+    /// <exception cref="OperationRejectedException">The page after this cursor could skip or repeat elements.</exception>
+    private string? WithoutStamp(string? cursor)
+    {
+        if (cursor is null or "" || !transaction.Format.GuardsCursors || _facet.KeyOfEntry is not null)
+            return cursor;
+        var position = cursor.Split(StampMark, 2)[0];
+        return Header is null || cursor == position + Stamp
+            ? position
+            : throw new OperationRejectedException(
+                $"The elements of '{_facet.Name}' have moved since the previous page, or the cursor is not that page's 'next'. Read again from the first page."
+            );
     }
 
     /// <returns>The JSON as the answer will have it; null if the entry is too large, or its class cannot load it.</returns>

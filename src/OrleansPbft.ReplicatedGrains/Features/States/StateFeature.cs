@@ -9,6 +9,7 @@ internal sealed class StateFeature : CallFeature
             nameof(GrainCall.ListKeys) => ServiceJson.Encode(
                 GrainRecord.ListKeys(
                     call.Transaction.State,
+                    call.Transaction.Format,
                     call.RequireReadable(GrainData.Keys).Name,
                     call.Argument<string?>(1),
                     call.Argument<int>(2)
@@ -45,6 +46,7 @@ internal sealed class StateFeature : CallFeature
         );
         var keys = KeyPages.List(
             call.Transaction.State,
+            call.Transaction.Format,
             prefix,
             call.Argument<string?>(1),
             call.Argument<int>(2),
