@@ -69,6 +69,30 @@ internal static class Failures
             _ => null,
         };
 
+    /// <summary>Describes the failure of a command with several effects, together with what the command has done.</summary>
+    /// <param name="failure">One that <see cref="Describe"/> knows.</param>
+    /// <param name="hasEffects">False only if nothing before the failed step can have had an effect.</param>
+    /// <param name="summary">What has run, and how to continue.</param>
+    /// <param name="json">The same, as more members of the error.</param>
+    public static CommandOutput EndedEarly(Exception failure, bool hasEffects, IEnumerable<string> summary, object json)
+    {
+        var cause = Describe(failure)!;
+        var error = cause.Json["error"]!;
+        // The usual advice, to start a cluster, does not fit a silo that has just answered.
+        var message =
+            hasEffects
+            && failure is PbftConnectionException { MayHaveExecuted: false, InnerException: HttpRequestException }
+                ? "The silo no longer answers."
+                : $"{error["message"]}";
+        return CommandOutput.Error(
+            cause.ExitCode,
+            $"{error["code"]}",
+            [message, .. summary],
+            new { mayHaveExecuted = hasEffects || (bool?)error["mayHaveExecuted"] == true },
+            json
+        );
+    }
+
     private static CommandOutput Of(int exitCode, PbftException failure) =>
         CommandOutput.Error(exitCode, failure.Code, failure.Message, new { failure.MayHaveExecuted });
 

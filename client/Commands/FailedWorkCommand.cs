@@ -74,9 +74,47 @@ internal static class FailedWorkCommand
                         ? $"No failed work has the method '{name}'. 'pbft grains failed list' shows the methods, such as Account.Receive."
                         : "No work has failed."
                 );
-            var path = discards ? FailedWorkRequest.DiscardPath : FailedWorkRequest.RetryPath;
-            return Show(await new FailedWorkRequest(chosen).SendAsync(silo, path, cancelled), discards);
+            return await DecideAsync(silo, chosen, discards, context.Io, cancelled);
         });
+    }
+
+    /// <summary>Sends each id in a request of its own, so that a failure leaves at most one in doubt.</summary>
+    private static async Task<CommandOutput> DecideAsync(
+        Uri silo,
+        string[] ids,
+        bool discards,
+        ConsoleIo io,
+        CancellationToken cancelled
+    )
+    {
+        var path = discards ? FailedWorkRequest.DiscardPath : FailedWorkRequest.RetryPath;
+        List<FailedWorkResult> results = [];
+        try
+        {
+            foreach (var id in ids)
+            {
+                io.ShowProgress($"{(discards ? "discarding" : "retrying")}: {results.Count:N0} of {ids.Length:N0}");
+                results.AddRange(await new FailedWorkRequest([id]).SendAsync(silo, path, cancelled));
+            }
+
+            return Show(results, discards);
+        }
+        catch (Exception failure) when (ids.Length > 1 && Failures.Describe(failure) is not null)
+        {
+            return Failures.EndedEarly(
+                failure,
+                hasEffects: results.Exists(static result => result.Error is null),
+                [
+                    .. SummaryOf(results, ids.Length, discards),
+                    $"The command has stopped at {ids[results.Count]}, and has sent no later id. Repeating it is safe.",
+                ],
+                new { results }
+            );
+        }
+        finally
+        {
+            io.ShowProgress("");
+        }
     }
 
     private static Option<string?> AddMethod(Command command) =>
@@ -91,17 +129,17 @@ internal static class FailedWorkCommand
             .FetchAsync(silo, cancelled)
             .Where(work => method is null || $"{work.Grain}.{work.Method}" == method);
 
+    private static IEnumerable<string> SummaryOf(List<FailedWorkResult> results, int total, bool discards) =>
+        [
+            $"{(discards ? "Discarded" : "Ran")} {results.Count(static result => result.HasEnded)} of {total}.",
+            .. from result in results
+            where !result.HasEnded
+            select $"  {result.Id}  {result.Error ?? $"has your vote, and needs {result.MissingVotes} more."}",
+        ];
+
     private static CommandOutput Show(List<FailedWorkResult> results, bool discards)
     {
-        var output = CommandOutput.Done(
-            [
-                $"{(discards ? "Discarded" : "Ran")} {results.Count(static result => result.HasEnded)} of {results.Count}.",
-                .. from result in results
-                where !result.HasEnded
-                select $"  {result.Id}  {result.Error ?? $"has your vote, and needs {result.MissingVotes} more."}",
-            ],
-            new { results }
-        );
+        var output = CommandOutput.Done(SummaryOf(results, results.Count, discards), new { results });
         return results.Exists(static result => result.Error is not null)
             ? output with
             {

@@ -231,10 +231,22 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
                 .WithLine(
                     "Once all silos are ready, each ends with exit code 3, and must be started with the new build."
                 );
-        for (var i = 0; i < MaxPolls && record.Open?.Round is not null; i++)
+        try
         {
-            await Task.Delay(PollInterval, context.Io.Time, cancelled);
-            record = await service.ReadAsync(record.Name, cancelled);
+            for (var i = 0; i < MaxPolls && record.Open?.Round is not null; i++)
+            {
+                await Task.Delay(PollInterval, context.Io.Time, cancelled);
+                record = await service.ReadAsync(record.Name, cancelled);
+            }
+        }
+        catch (Exception failure) when (failure is PbftException or OperationCanceledException)
+        {
+            return Failures.EndedEarly(
+                failure,
+                hasEffects: true,
+                [$"Your response to {id} is recorded. 'members proposals' and 'members history' show its outcome."],
+                new { }
+            );
         }
 
         return Describe(current, id, proposal.Changes, record);

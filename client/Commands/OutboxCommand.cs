@@ -62,7 +62,25 @@ internal static class OutboxCommand
                         .Select(static request => request.Id)
                         .Reverse()
                         .ToArrayAsync(cancelled);
-            var ended = await new OutboxEndRequest(chosen, parse.GetRequiredValue(reason)).SendAsync(silo, cancelled);
+            List<Guid> ended = [];
+            try
+            {
+                await new OutboxEndRequest(chosen, parse.GetRequiredValue(reason)).SendAsync(silo, OnPage, cancelled);
+            }
+            catch (Exception failure) when (ended.Count > 0 && Failures.Describe(failure) is not null)
+            {
+                return Failures.EndedEarly(
+                    failure,
+                    hasEffects: true,
+                    [$"Ended at least {ended.Count} of {chosen.Length}. Run the same command to continue."],
+                    new { ended }
+                );
+            }
+            finally
+            {
+                context.Io.ShowProgress("");
+            }
+
             return ended.Count == 0
                 ? CommandOutput.Error(
                     ExitCode.NotFound,
@@ -78,6 +96,12 @@ internal static class OutboxCommand
                     ],
                     new { ended }
                 );
+
+            void OnPage(Guid[] page)
+            {
+                ended.AddRange(page);
+                context.Io.ShowProgress($"ending: {ended.Count:N0} of {chosen.Length:N0} requests");
+            }
         });
     }
 

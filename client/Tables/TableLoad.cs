@@ -145,17 +145,26 @@ internal sealed record TableLoad(string Grain, string Method, string File, Table
     {
         var (counts, ended) = (new long[Enum.GetValues<RowEnd>().Length], 0L);
         List<string> shown = [];
-        using var rejected = new RejectedFile(table.Map, progress.Binding.Id);
-        using var loader = new TableLoader(table, progress, sender, OnEnded);
-        var failure = await loader.RunAsync(cancellationToken);
-        io.ShowProgress("");
-        if (failure is not null)
-            return Interrupted(
-                failure,
-                $"The load has stopped, with at least {Rows(Loaded())} of {table.Count:N0} loaded."
+        string? path;
+        try
+        {
+            using var rejected = new RejectedFile(table.Map, progress.Binding.Id);
+            using var loader = new TableLoader(table, progress, sender, (row, result) =>
+                OnEnded(row, result, rejected)
             );
+            if (await loader.RunAsync(cancellationToken) is { } failure)
+                return Interrupted(failure);
+            path = Loaded() < table.Count ? rejected.Save(progress.Path) : null;
+        }
+        catch (Exception failure) when (Failures.Describe(failure) is not null) // such as a full disk
+        {
+            return Interrupted(failure);
+        }
+        finally
+        {
+            io.ShowProgress("");
+        }
 
-        var path = Loaded() < table.Count ? rejected.Save(progress.Path) : null;
         var json = new
         {
             rows = table.Count,
@@ -199,7 +208,18 @@ internal sealed record TableLoad(string Grain, string Method, string File, Table
 
         long Loaded() => counts[(int)RowEnd.Loaded] + counts[(int)RowEnd.LoadedEarlier];
 
-        void OnEnded(TableRow row, RowResult result)
+        CommandOutput Interrupted(Exception failure) =>
+            Failures.EndedEarly(
+                failure,
+                hasEffects: true,
+                [
+                    $"The load has stopped, with at least {Rows(Loaded())} of {table.Count:N0} loaded. Run the same command soon to continue. No row runs twice.",
+                    $"If you move the table, move {progress.Path} too. Without it, every row runs again.",
+                ],
+                new { loaded = Loaded() }
+            );
+
+        void OnEnded(TableRow row, RowResult result, RejectedFile rejected)
         {
             var count = ++counts[(int)result.End];
             if (result.Progress.State != RowState.Done)
@@ -210,15 +230,4 @@ internal sealed record TableLoad(string Grain, string Method, string File, Table
                 io.ShowProgress($"loading: {ended:N0} of {table.Count:N0} rows, {ended - Loaded():N0} not loaded");
         }
     }
-
-    private static CommandOutput Interrupted(Exception failure, string summary) =>
-        CommandOutput.Error(
-            Failures.Describe(failure)!.ExitCode,
-            (failure as PbftException)?.Code ?? "stopped",
-            [
-                .. failure is PbftException ? [failure.Message] : Array.Empty<string>(),
-                $"{summary} Run the same command soon to continue. No row runs twice.",
-            ],
-            new { mayHaveExecuted = true }
-        );
 }

@@ -30,7 +30,7 @@ public abstract class PbftException(string code, string message, bool mayHaveExe
     /// Whether the operations may have been executed, or may still be executed. If false, they will never execute. For
     /// a grain call with an id, this covers all attempts with that id (see <c>pbft docs retries</c>).
     /// </summary>
-    public bool MayHaveExecuted { get; } = mayHaveExecuted;
+    public bool MayHaveExecuted { get; internal init; } = mayHaveExecuted;
 
     /// <summary>True if this is the outcome of a call's id, and not only that of one attempt.</summary>
     internal bool IsFinal { get; set; }

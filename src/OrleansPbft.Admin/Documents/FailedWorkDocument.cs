@@ -52,18 +52,12 @@ internal sealed record FailedWorkRequest(string[] Ids)
     public const string RetryPath = FailedWorkPage.Path + "/retry";
     public const string DiscardPath = FailedWorkPage.Path + "/discard";
 
-    /// <summary>Sends the ids page by page, as the silo's operator.</summary>
-    public async Task<List<FailedWorkResult>> SendAsync(Uri silo, string path, CancellationToken cancelled)
+    /// <summary>Sends up to <see cref="FailedWorkPage.Size"/> ids, as the silo's operator.</summary>
+    public async Task<FailedWorkResult[]> SendAsync(Uri silo, string path, CancellationToken cancelled)
     {
-        List<FailedWorkResult> results = [];
-        foreach (var page in Ids.Chunk(FailedWorkPage.Size))
-        {
-            var body = JsonSerializer.SerializeToUtf8Bytes(new(page), StatusJson.Default.FailedWorkRequest);
-            var answer = await SiloHttp.AskAsync(HttpMethod.Post, silo, path, body, cancelled);
-            results.AddRange(SiloHttp.Read(answer, StatusJson.Default.FailedWorkAnswer, silo, path).Results);
-        }
-
-        return results;
+        var body = JsonSerializer.SerializeToUtf8Bytes(this, StatusJson.Default.FailedWorkRequest);
+        var answer = await SiloHttp.AskAsync(HttpMethod.Post, silo, path, body, cancelled);
+        return SiloHttp.Read(answer, StatusJson.Default.FailedWorkAnswer, silo, path, isOfChange: true).Results;
     }
 }
 

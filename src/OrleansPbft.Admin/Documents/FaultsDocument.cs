@@ -105,7 +105,7 @@ public sealed record FaultAnswer(
             json,
             cancellationToken
         );
-        return SiloHttp.Read(answer, FaultJson.Default.FaultAnswer, endpoint, path);
+        return SiloHttp.Read(answer, FaultJson.Default.FaultAnswer, endpoint, path, isOfChange: true);
     }
 }
 

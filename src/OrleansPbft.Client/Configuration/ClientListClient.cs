@@ -17,7 +17,7 @@ internal sealed class ClientListClient(IPbftClient client)
         Array.Find(await ListAsync(new(After: $"{id}"[..^1]), cancellationToken), entry => entry.Client == $"{id}");
 
     /// <summary>Lists a key that an authority has named, unless it is listed already or the cluster has no list.</summary>
-    /// <inheritdoc cref="ChangeAsync"/>
+    /// <exception cref="PbftException">The key may not be listed. The message says that it has its name.</exception>
     public static async Task AllowNamedAsync(
         IPbftClient authority,
         KeyConsent consent,
@@ -29,8 +29,26 @@ internal sealed class ClientListClient(IPbftClient client)
             return;
         var list = new ClientListClient(authority);
         var label = Domain.IsRole(name) ? name : $"{consent.Client}"; // the list cannot hold each name of a moved user
-        if (await list.FindAsync(consent.Client, cancellationToken) is null)
-            await list.ChangeAsync(new AllowClient($"{consent.Client}", label, $"{consent}"), cancellationToken);
+        try
+        {
+            if (await list.FindAsync(consent.Client, cancellationToken) is null)
+                await list.ChangeAsync(new AllowClient($"{consent.Client}", label, $"{consent}"), cancellationToken);
+        }
+        catch (PbftException failure)
+        {
+            var message =
+                $"The key has the name {name} and its roles, but listing it has failed. Repeating both is safe. {failure.Message}";
+            throw failure switch
+            {
+                PbftOperationException refused => new PbftOperationException(refused.Status, message)
+                {
+                    MayHaveExecuted = true,
+                },
+                PbftBusyException busy => new PbftBusyException(message, busy.RetryAfter, mayHaveExecuted: true),
+                PbftTimeoutException => new PbftTimeoutException(message, mayHaveExecuted: true, failure),
+                _ => (PbftException)new PbftConnectionException(message, mayHaveExecuted: true, failure),
+            };
+        }
     }
 
     /// <exception cref="PbftOperationException">The replicas refuse the change.</exception>

@@ -11,6 +11,7 @@ namespace OrleansPbft.Client;
 internal static class SiloHttp
 {
     private const int MaxDocumentBytes = 4 << 20; // four times the size of a trace document for 64 replicas
+    private const string InDoubt = "The request may have run.";
 
     private static readonly TimeSpan GetTimeout = TimeSpan.FromSeconds(10);
 
@@ -109,11 +110,21 @@ internal static class SiloHttp
     )
     {
         var status = (int)response.StatusCode;
-        return await ReadProblemAsync(response, cancellationToken) is { Code: { } code, Detail: { } detail }
-            ? new PbftRefusedException(status, code, detail)
-            : Failure(
-                $"{endpoint} answers {status} to {response.RequestMessage?.Method} {path}: it is not a silo of OrleansPbft. Give the silo's address."
+        var (method, problem) = (response.RequestMessage?.Method, await ReadProblemAsync(response, cancellationToken));
+        // A silo that has failed, or a proxy that has lost its answer, does not know whether the request has run.
+        var mayHaveExecuted = method != HttpMethod.Get && (problem?.MayHaveExecuted ?? status >= 500);
+        if (problem is not { Code: { } code, Detail: { } detail })
+            return new PbftConnectionException(
+                $"{endpoint} answers {status} to {method} {path}: it is not a silo of OrleansPbft. {(mayHaveExecuted ? InDoubt : "Give the silo's address.")}",
+                mayHaveExecuted
             );
+        return code switch
+        {
+            _ when !mayHaveExecuted => new PbftRefusedException(status, code, detail),
+            "no-quorum" => new PbftTimeoutException(detail, mayHaveExecuted),
+            "busy" => new PbftBusyException(detail, response.Headers.RetryAfter?.Delta ?? default, mayHaveExecuted),
+            _ => new PbftConnectionException(detail, mayHaveExecuted),
+        };
     }
 
     private static async Task<HttpResponseMessage> SendAsync(
@@ -125,6 +136,13 @@ internal static class SiloHttp
     {
         var timeout = request.Method == HttpMethod.Get ? GetTimeout : TimeLimits.CallThroughSilo;
         using var handler = CreateHandler();
+        // The kind of a failure proves nothing: .NET may connect again after it has sent the request, and fail there.
+        var mayHaveExecuted = false;
+        handler.PlaintextStreamFilter = (connection, _) =>
+        {
+            mayHaveExecuted = request.Method != HttpMethod.Get;
+            return new(connection.PlaintextStream);
+        };
         using var http = new HttpClient(handler) { Timeout = timeout, MaxResponseContentBufferSize = maxBytes };
         try
         {
@@ -133,17 +151,24 @@ internal static class SiloHttp
         }
         catch (Exception e) when (IsConnectionFailure(e))
         {
-            throw Failure(DescribeUnreachable(endpoint, e), e);
+            throw mayHaveExecuted
+                ? new PbftConnectionException($"The connection to {endpoint} was lost. {InDoubt}", mayHaveExecuted, e)
+                : Failure(DescribeUnreachable(endpoint, e), e);
         }
         catch (OperationCanceledException e) when (!cancellationToken.IsCancellationRequested)
         {
-            throw Failure($"{endpoint} did not answer within {timeout.TotalSeconds:0} s. Is it the silo's address?", e);
+            throw new PbftConnectionException(
+                $"{endpoint} did not answer within {timeout.TotalSeconds:0} s. {(mayHaveExecuted ? InDoubt : "Is it the silo's address?")}",
+                mayHaveExecuted,
+                e
+            );
         }
     }
 
     /// <summary>Reads the JSON document in a body.</summary>
     /// <exception cref="PbftConnectionException">The body is not that document.</exception>
-    public static T Read<T>(byte[] body, JsonTypeInfo<T> type, Uri endpoint, string path)
+    /// <remarks>Set <paramref name="isOfChange"/> if the request changes something, and so may have executed.</remarks>
+    public static T Read<T>(byte[] body, JsonTypeInfo<T> type, Uri endpoint, string path, bool isOfChange = false)
     {
         try
         {
@@ -151,7 +176,11 @@ internal static class SiloHttp
         }
         catch (JsonException e)
         {
-            throw Failure($"The answer of {endpoint} to {path} is not that of a silo: {e.Message}", e);
+            throw new PbftConnectionException(
+                $"The answer of {endpoint} to {path} is not that of a silo: {e.Message}",
+                isOfChange,
+                e
+            );
         }
     }
 
@@ -181,7 +210,7 @@ internal static class SiloHttp
     /// <remarks>.NET 10 does not wrap the socket's error if the connection is reset just after it was made.</remarks>
     public static bool IsConnectionFailure(Exception failure) => failure is HttpRequestException or SocketException;
 
-    /// <summary>The exception for a request to the HTTP API that received no valid answer.</summary>
+    /// <summary>The exception for a request to the HTTP API that changes nothing or was not sent, and has no valid answer.</summary>
     public static PbftConnectionException Failure(string message, Exception? cause = null) =>
         new(message, mayHaveExecuted: false, cause);
 
@@ -201,7 +230,8 @@ internal static class SiloHttp
 /// <summary>The properties of a silo's problem details (RFC 9457) that clients read.</summary>
 /// <param name="Code">The machine-readable kind of error.</param>
 /// <param name="Detail">The error message.</param>
-internal sealed record ProblemDocument(string? Code, string? Detail);
+/// <param name="MayHaveExecuted">Null if the silo does not say.</param>
+internal sealed record ProblemDocument(string? Code, string? Detail, bool? MayHaveExecuted = null);
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]
 [JsonSerializable(typeof(ProblemDocument))]

@@ -25,6 +25,7 @@ internal static class FailedWorkApi
             .MapPost(FailedWorkRequest.RetryPath, static (FailedWorkRequest request, HttpContext http) =>
                 DecideAsync(request, discards: false, http)
             )
+            .Produces<FailedWorkAnswer>()
             .WithMetadata(OperationLimiter.Marker)
             .ProducesOrderingProblems()
             .WithSummary($"Runs up to {FailedWorkPage.Size} pieces of failed work again, in the order of the ids.");
@@ -32,6 +33,7 @@ internal static class FailedWorkApi
             .MapPost(FailedWorkRequest.DiscardPath, static (FailedWorkRequest request, HttpContext http) =>
                 DecideAsync(request, discards: true, http)
             )
+            .Produces<FailedWorkAnswer>()
             .WithMetadata(OperationLimiter.Marker)
             .ProducesOrderingProblems()
             .WithSummary($"Votes for this silo's member to discard up to {FailedWorkPage.Size} pieces of failed work.");
@@ -52,19 +54,27 @@ internal static class FailedWorkApi
         );
     }
 
-    private static async Task<Ok<FailedWorkAnswer>> DecideAsync(
-        FailedWorkRequest request,
-        bool discards,
-        HttpContext http
-    )
+    private static async Task<IResult> DecideAsync(FailedWorkRequest request, bool discards, HttpContext http)
     {
         if (request.Ids.Length > FailedWorkPage.Size)
             throw new BadHttpRequestException($"Give at most {FailedWorkPage.Size} ids, not {request.Ids.Length}.");
         var ids = Array.ConvertAll(request.Ids, Parse);
         OperatorLog.SetSubject(http, string.Join(", ", ids));
         List<FailedWorkResult> results = [];
-        foreach (var id in ids) // one after the other, so that retried work keeps its order
-            results.Add(await DecideAsync(SiloServices.Of(http), id, discards, http.RequestAborted));
+        try
+        {
+            foreach (var id in ids) // one after the other, so that retried work keeps its order
+                results.Add(await DecideAsync(SiloServices.Of(http), id, discards, http.RequestAborted));
+        }
+        catch (PbftException failure) when (results is not [] || discards) // a local cluster casts several votes
+        {
+            return ProblemMapper.EndedEarly(
+                failure,
+                $"The request has stopped at {ids[results.Count]}, after {results.Count} of {ids.Length} ids.",
+                new("results", results.ToArray())
+            );
+        }
+
         return TypedResults.Ok(new FailedWorkAnswer([.. results]));
     }
 

@@ -18,6 +18,7 @@ internal static class OutboxApi
             );
         outbox
             .MapPost(OutboxEndRequest.Path, EndAsync)
+            .Produces<OutboxEndAnswer>()
             .WithMetadata(OperationLimiter.Marker)
             .ProducesOrderingProblems()
             .WithSummary(
@@ -36,7 +37,7 @@ internal static class OutboxApi
         );
     }
 
-    private static async Task<Ok<OutboxEndAnswer>> EndAsync(
+    private static async Task<IResult> EndAsync(
         OutboxEndRequest request,
         SiloServices silo,
         HttpContext http,
@@ -46,9 +47,23 @@ internal static class OutboxApi
         if (request.Ids.Length > OutboxDocument.PageSize)
             throw new BadHttpRequestException($"Give at most {OutboxDocument.PageSize} ids, not {request.Ids.Length}.");
         OperatorLog.SetSubject(http, string.Join(", ", request.Ids));
-        var hasEnded = await Task.WhenAll(
-            request.Ids.Select(id => silo.Outbox.EndAsync(id, request.Reason, cancelled))
-        );
-        return TypedResults.Ok(new OutboxEndAnswer([.. request.Ids.Where((_, index) => hasEnded[index])]));
+        var endings = Array.ConvertAll(request.Ids, id => silo.Outbox.EndAsync(id, request.Reason, cancelled));
+        try
+        {
+            await Task.WhenAll(endings);
+            return TypedResults.Ok(new OutboxEndAnswer(Ended()));
+        }
+        catch (PbftException failure) when (endings.Length > 1)
+        {
+            var ended = Ended();
+            return ProblemMapper.EndedEarly(
+                failure,
+                $"At least {ended.Length} of these {endings.Length} requests have ended.",
+                new("ended", ended)
+            );
+        }
+
+        Guid[] Ended() =>
+            [.. request.Ids.Where((_, index) => endings[index] is { IsCompletedSuccessfully: true, Result: true })];
     }
 }

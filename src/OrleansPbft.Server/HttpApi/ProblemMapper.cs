@@ -180,6 +180,18 @@ internal sealed class ProblemMapper : IExceptionHandler, IProblemDetailsWriter
         return TypedResults.Problem(problem);
     }
 
+    /// <summary>Answers a request with several effects that has failed after some of them.</summary>
+    /// <param name="summary">Says what has run.</param>
+    /// <param name="done">The member that a complete answer would have, with what has run.</param>
+    public static IResult EndedEarly(PbftException failure, string summary, KeyValuePair<string, object?> done) =>
+        Answer(
+            StatusOf(failure),
+            failure.Code,
+            $"{summary} {failure.Message}",
+            KeyValuePair.Create("mayHaveExecuted", (object?)true),
+            done
+        );
+
     private static ProblemDetails Describe(int status, string code, string detail, bool? mayHaveExecuted)
     {
         var problem = new ProblemDetails

@@ -48,6 +48,23 @@ public sealed class TableLoadTests : IDisposable
     }
 
     [Fact]
+    public async Task A_load_that_a_full_disk_ends_says_that_rows_have_run()
+    {
+        var load = Tills("1,5", "3,7", "2,-1");
+        _rig.OnCall = static async (call, run) =>
+            call.Key == "2" ? throw new IOException("No space left on device.") : await run();
+
+        var error = (await _rig.RunAsync(load)).Json["error"]!;
+
+        Assert.Equal(("file", true), ($"{error["code"]}", (bool)error["mayHaveExecuted"]!));
+        Assert.Matches(
+            "^No space left on device.\nThe load has stopped, .* Run the same command",
+            $"{error["message"]}"
+        );
+        Assert.Equal([5], await _rig.AmountsOf(1));
+    }
+
+    [Fact]
     public async Task A_row_that_has_failed_for_good_gets_a_new_id_and_its_old_file_does_not_run_it_again()
     {
         var load = Tills("1,1", "1,2");

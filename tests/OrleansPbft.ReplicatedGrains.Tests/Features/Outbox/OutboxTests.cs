@@ -322,7 +322,11 @@ public sealed class OutboxTests
         Assert.Equal(Buyer.Timeout, oldest[1].Deadline - oldest[1].Sent);
 
         var ids = Array.ConvertAll(oldest, static request => request.Id);
-        var ended = await new OutboxEndRequest([.. ids, failing, Guid.Empty], "Closed.").SendAsync(address, Cancelled);
+        var ended = await new OutboxEndRequest([.. ids, failing, Guid.Empty], "Closed.").SendAsync(
+            address,
+            static _ => { },
+            Cancelled
+        );
 
         Assert.Equal(ids, ended);
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => hanging[ids[1]].InTime());
