@@ -189,13 +189,7 @@ internal sealed class ReplicaTimelines
             if (what.Kind == ProtocolEventKind.Executed)
                 _executed = Math.Max(_executed, what.Sequence.Value);
 
-            // A restarted replica executes the slots in its journal again. Nothing else is known about those slots, so
-            // they get no timeline.
-            var known =
-                what.Kind == ProtocolEventKind.Executed
-                    ? _slots.Find(what.Sequence.Value)
-                    : _slots.At(what.Sequence.Value, _executed, isOwn: true);
-            if (known is not { ExecutedAt: 0 } slot)
+            if (SlotAt(what.Sequence, isOwn: true) is not { ExecutedAt: 0 } slot)
                 return null;
             var phase = slot.OnPhaseEnded(what, execution, now.Microseconds);
             if (phase.Began != 0)
@@ -386,6 +380,14 @@ internal sealed class ReplicaTimelines
                 or InputKind.ViewChange
                 or InputKind.NewView;
 
+    /// <summary>Gets the timeline of a slot, and begins one only if the replica has not executed that slot.</summary>
+    /// <remarks>
+    /// A restarted replica executes the slots in its journal again, and each view change repeats their votes. A timeline
+    /// would show such a slot as a new request that never ends.
+    /// </remarks>
+    private SlotTimeline? SlotAt(SequenceNumber sequence, bool isOwn = false) =>
+        sequence.Value <= _executed ? _slots.Find(sequence.Value) : _slots.At(sequence.Value, _executed, isOwn);
+
     /// <summary>
     /// Records a proposal. Returns false if the proposal is not from the primary of the current view, so that the
     /// primary of a later view cannot overwrite the timeline.
@@ -394,7 +396,7 @@ internal sealed class ReplicaTimelines
     {
         if (proposal.View.Number != _view || proposal.Sender != _cluster.PrimaryOf(proposal.View))
             return false;
-        if (_slots.At(proposal.Sequence.Value, _executed, isOwn: true) is not { } slot)
+        if (SlotAt(proposal.Sequence, isOwn: true) is not { } slot)
             return false;
         if (slot.OnProposed(_view, trace, at) && trace.IsSampled() && _source.HasListeners() && _budget.TryTake(at))
             (slot.Trace, slot.TraceDueAt) = (trace, DueAtOf(proposal.Batch, new(at)));
@@ -436,7 +438,7 @@ internal sealed class ReplicaTimelines
         {
             case InputKind.Vote:
                 var vote = message.Vote;
-                if (_slots.At(vote.Sequence.Value, _executed) is not { } slot || slot.IsOverBefore(vote.View.Number))
+                if (SlotAt(vote.Sequence) is not { } slot || slot.IsOverBefore(vote.View.Number))
                     return default;
                 return (
                     vote.Phase == VotePhase.Prepare ? slot.Prepares : slot.Commits,
@@ -447,7 +449,7 @@ internal sealed class ReplicaTimelines
             case InputKind.PrePrepare:
                 var proposal = message.PrePrepare;
                 if (
-                    _slots.At(proposal.Sequence.Value, _executed, isOwn: true) is not { } proposed
+                    SlotAt(proposal.Sequence, isOwn: true) is not { } proposed
                     || proposed.IsOverBefore(proposal.View.Number)
                 )
                     return default;
@@ -458,7 +460,7 @@ internal sealed class ReplicaTimelines
                 if (
                     draft.Sender != _cluster.PrimaryOf(draft.View)
                     || (draft.Sender != Replica && draft.View.Number != _view)
-                    || _slots.At(draft.Sequence.Value, _executed) is not { } drafted
+                    || SlotAt(draft.Sequence) is not { } drafted
                     || drafted.IsOverBefore(draft.View.Number)
                 )
                     return default;

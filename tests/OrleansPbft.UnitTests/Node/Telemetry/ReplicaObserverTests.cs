@@ -221,6 +221,28 @@ public sealed class ReplicaObserverTests : IDisposable
         Assert.Equal(30, _replica.Timelines.CopySlot(3)!.ExecutedAt);
     }
 
+    [Fact]
+    public void A_view_change_does_not_bring_back_a_request_from_before_a_restart()
+    {
+        _replica.ReportEvent(ProtocolEventKind.Executed, at: 10, sequence: 1);
+        _replica.ReportEvent(ProtocolEventKind.Executed, at: 10, sequence: 2);
+
+        _replica.Propose(
+            new(new(1), new(1), Batch, new(1)),
+            ObservedReplica.NewTraceParent(ActivityTraceId.CreateRandom()),
+            at: 90
+        );
+        foreach (var sequence in (long[])[1, 2, 3])
+        {
+            _replica.ReportEvent(ProtocolEventKind.PrePrepared, at: 100, sequence, view: 1);
+            _replica.ReportEvent(ProtocolEventKind.Prepared, at: 110, sequence, view: 1);
+        }
+
+        Assert.Equal(["n3"], _replica.History.List(limit: 10).Items.Select(static trace => trace.Id));
+        Assert.Null(_replica.History.Find("n1"));
+        Assert.Empty(_replica.Spans);
+    }
+
     /// <summary>
     /// If a primary proposes a batch again after a view change, it belongs to its old trace. A different proposal in
     /// its place does not.
