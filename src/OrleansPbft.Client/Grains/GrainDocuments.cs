@@ -276,6 +276,9 @@ internal sealed record GrainOperationTrace(
 
     /// <summary>The id that the caller has given the call; null for none.</summary>
     public string? CallId { get; init; }
+
+    /// <summary>True for a read that was ordered, as each signed read is.</summary>
+    public bool IsReadOnly => Calls is [{ IsReadOnly: true }, ..];
 }
 
 /// <summary>One call of a grain.</summary>
@@ -300,6 +303,9 @@ internal sealed record GrainCallTrace(string Grain, string Key, string Method, i
     /// <inheritdoc cref="GrainOperationTrace.CallId"/>
     [JsonIgnore]
     public string? CallId { get; set; }
+
+    [JsonIgnore]
+    public bool IsReadOnly { get; set; }
 
     /// <summary>When the call began, as a <see cref="Stopwatch"/> timestamp.</summary>
     [JsonIgnore]

@@ -149,6 +149,7 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
         trace?.Client = transaction.Caller;
         trace?.User = transaction.User?.Name;
         trace?.CallId = transaction.CallId;
+        trace?.IsReadOnly = call.IsReadOnly;
         var own = ended - began - nested;
         _recorded += own;
         var kind = _running.Count > 0 ? InvocationKind.Nested : transaction.Kind;

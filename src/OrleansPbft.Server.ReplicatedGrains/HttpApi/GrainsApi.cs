@@ -58,7 +58,7 @@ internal static class GrainsApi
         data.MapGet("/calls", ListCalls)
             .WithMetadata(OperatorLog.Polled)
             .WithSummary(
-                $"The last {GrainMonitor.Kept} ordered operations at this silo, newest first, with their callers, nested calls, steps and errors. Only the first {GrainOperation.MaxTracedInBatch} of each batch are kept."
+                $"The last {GrainMonitor.Kept} writes and as many ordered reads at this silo, newest first, with their callers, nested calls, steps and errors. Only the first {GrainOperation.MaxTracedInBatch} of each batch are kept."
             )
             .WithDescription("Each has its first 100 grain calls.");
         data.MapGet("/domains", static (SiloServices silo) =>
@@ -79,6 +79,7 @@ internal static class GrainsApi
             .WithSummary(
                 "Whether the call with an id is done, has failed, or is not recorded. This never runs the call."
             );
+        data.MapOutcomeSearchApi();
         data.MapGet("/profile", static (SiloServices silo) => TypedResults.Ok(silo.GrainClasses.Profiler.Snapshot()))
             .WithSummary("The calls, time, steps and bytes written of each grain method, since this silo has started.");
         data.MapGet("/{grain}/keys", static (GrainCaller caller, string grain, string? after, int limit = 100) =>

@@ -104,6 +104,7 @@ internal static class GrainsHttpApi
 /// <summary>Reads and writes the JSON of the grains' routes.</summary>
 [JsonSerializable(typeof(CallerDocument))]
 [JsonSerializable(typeof(CallIdOutcome))]
+[JsonSerializable(typeof(FoundOutcome[]))]
 [JsonSerializable(typeof(StatePage))]
 [JsonSerializable(typeof(MethodDocument[]))]
 [JsonSerializable(typeof(GrainCall))]

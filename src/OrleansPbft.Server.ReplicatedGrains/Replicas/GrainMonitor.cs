@@ -6,11 +6,12 @@ namespace OrleansPbft.Server;
 /// </summary>
 internal sealed class GrainMonitor(FailureLog failures) : IGrainServiceObserver
 {
-    /// <summary>How many operations are kept.</summary>
+    /// <summary>How many reads are kept, and how many other operations. So reads displace no write.</summary>
     public const int Kept = 256;
 
     private readonly Lock _gate = new();
-    private readonly SortedList<(long Sequence, int Position), GrainOperationTrace> _operations = [];
+    private readonly SortedList<(long Sequence, int Position), GrainOperationTrace> _writes = [];
+    private readonly SortedList<(long Sequence, int Position), GrainOperationTrace> _reads = [];
     private TaskCompletionSource _outboxChanged = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Ends when the outbox of a replica of this silo next changes.</summary>
@@ -22,7 +23,10 @@ internal sealed class GrainMonitor(FailureLog failures) : IGrainServiceObserver
         get
         {
             lock (_gate)
-                return [.. _operations.Values.Reverse()];
+                return
+                [
+                    .. _writes.Concat(_reads).OrderByDescending(static one => one.Key).Select(static one => one.Value),
+                ];
         }
     }
 
@@ -31,8 +35,9 @@ internal sealed class GrainMonitor(FailureLog failures) : IGrainServiceObserver
         lock (_gate)
         {
             // Each replica in this process reports the operations that it has tried, so reports repeat, in any order.
-            if (_operations.TryAdd((operation.Sequence, operation.Position), operation) && _operations.Count > Kept)
-                _operations.RemoveAt(0);
+            var kept = operation.IsReadOnly ? _reads : _writes;
+            if (kept.TryAdd((operation.Sequence, operation.Position), operation) && kept.Count > Kept)
+                kept.RemoveAt(0);
         }
     }
 

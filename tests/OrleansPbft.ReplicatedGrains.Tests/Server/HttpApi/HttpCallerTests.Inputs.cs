@@ -76,6 +76,31 @@ public sealed partial class HttpCallerTests
     }
 
     [Fact]
+    public async Task The_operator_finds_a_call_by_its_id_alone_and_that_of_a_user_with_her_name()
+    {
+        const string Note = "POST grains/CallerEchoGrain/Note?key=sought";
+        var eve = $"{JsonNode.Parse(Eve)!["name"]}";
+        await AnswerAsync(Note, OK, (IdHeader, "sought"));
+        await AnswerAsync(
+            "POST grains/CallerEchoGrain/Recur?key=sought",
+            Forbidden,
+            (IdHeader, "sought"),
+            (GrainCaller.Header, Eve)
+        );
+
+        Assert.Equal(["Done "], await FindAsync("sought"));
+        Assert.Equal(["Done ", $"Failed {eve}"], await FindAsync($"sought&caller={eve}"));
+        Assert.Empty(await FindAsync("unused"));
+        await silo.ExpectAsync(Application, "GET grains/outcomes?id=sought", user: null, Forbidden, "operator-only");
+
+        async Task<IEnumerable<string>> FindAsync(string query) =>
+            JsonNode
+                .Parse(await AnswerAsync($"GET grains/outcomes?id={query}", OK))!
+                .AsArray()
+                .Select(static found => $"{found!["outcome"]!["status"]} {found["user"]}");
+    }
+
+    [Fact]
     public async Task A_refused_request_executes_nothing()
     {
         const string Note = "POST grains/CallerEchoGrain/Note?key=refused";
