@@ -65,16 +65,16 @@ internal static class BackupFiles
 
     /// <summary>Verifies every signature and every entry of a backup.</summary>
     /// <exception cref="InvalidDataException">The backup is damaged or forged. The message names the file.</exception>
-    public static BackupSummary Verify(string path, ConsoleIo io) => Read(path, io, static (_, _) => { });
+    public static BackupSummary Verify(FileInfo file, ConsoleIo io) => Read(file, io, static (_, _) => { });
 
     /// <summary>Writes a line of JSON for each entry of the services, and verifies them on the way.</summary>
     /// <inheritdoc cref="Verify"/>
-    public static (BackupSummary Summary, ExportReport Report) Export(string path, FileStream output, ConsoleIo io)
+    public static (BackupSummary Summary, ExportReport Report) Export(FileInfo file, FileStream output, ConsoleIo io)
     {
         using var spool = PrivateFiles.Create($"{output.Name}.{Guid.NewGuid():N}", FileOptions.DeleteOnClose);
         var report = new ExportReport();
         using var lines = new ExportWriter(output, spool, ConsoleJson.OneLine.Encoder) { OnLine = report.Add };
-        var summary = Read(path, io, lines.Write);
+        var summary = Read(file, io, lines.Write);
         lines.Complete();
         if (report.HasGrains && summary.Cluster?.Current.Access != AccessMode.Listed)
             lines.Write(ExportedEntry.AllClients.Service, ExportedEntry.AllClients.Entry);
@@ -138,12 +138,13 @@ internal static class BackupFiles
 
     /// <summary>Verifies a backup, and passes each entry on with the name of its table.</summary>
     /// <inheritdoc cref="Verify"/>
-    public static BackupSummary Read(string path, ConsoleIo io, Action<string, Row> onEntry)
+    public static BackupSummary Read(FileInfo file, ConsoleIo io, Action<string, Row> onEntry)
     {
+        var input = new BackupInput(file, io);
         try
         {
             using var progress = new OfflineProgress(io.ShowProgress);
-            using var backup = BackupFile.Open(path);
+            using var backup = BackupFile.Open(input.Open());
             backup.Progress = progress;
             var (tables, entries) = (backup.State.Header.Tables, 0L);
             foreach (var (table, entry) in backup.State.ReadEntries())
@@ -165,7 +166,7 @@ internal static class BackupFiles
         }
         catch (InvalidDataException damaged)
         {
-            throw new InvalidDataException($"{path} is not a valid backup. {damaged.Message}", damaged);
+            throw new InvalidDataException($"{input.Name} is not a valid backup. {damaged.Message}", damaged);
         }
     }
 }

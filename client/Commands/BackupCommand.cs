@@ -26,7 +26,7 @@ internal static class BackupCommand
             {
                 var (silo, mayBeStale) = (member.SiloOf(parse), parse.GetValue(allowsStale));
                 var missing = await BackupFiles.FetchAsync(silo, path, mayBeStale, context.Io, cancelled);
-                return (BackupFiles.Verify(path, context.Io), missing);
+                return (BackupFiles.Verify(new(path), context.Io), missing);
             });
             var staleness = missingBatches switch
             {
@@ -51,7 +51,7 @@ internal static class BackupCommand
         {
             var (file, trusted) = (parse.GetRequiredValue(backup), parse.GetValue(cluster));
             var known = trusted is null ? null : await ClusterInfo.LoadAsync(trusted.FullName, cancelled);
-            var summary = BackupFiles.Verify(file.FullName, context.Io);
+            var summary = BackupFiles.Verify(file, context.Io);
             var output = WithSigners(Describe(summary, file), summary);
             if (known is null)
                 return output.WithLine("The backup is valid. Compare the cluster's id with yours, or give --cluster.");
@@ -82,7 +82,7 @@ internal static class BackupCommand
             var (summary, report) = await WriteNewAsync(file, async path =>
             {
                 await using var lines = PrivateFiles.Create(path);
-                return BackupFiles.Export(parse.GetRequiredValue(backup).FullName, lines, context.Io);
+                return BackupFiles.Export(parse.GetRequiredValue(backup), lines, context.Io);
             });
             return report
                 .Describe()
@@ -115,7 +115,7 @@ internal static class BackupCommand
     }
 
     private static Argument<FileInfo> AddBackup(Command command) =>
-        command.AddArgument<FileInfo>("backup", "A file that 'backup' made.");
+        command.AddArgument<FileInfo>("backup", $"A file that 'backup' made. {BackupInput.Help}");
 
     /// <summary>Adds what the signatures of a local cluster do not prove.</summary>
     public static CommandOutput WithSigners(CommandOutput output, BackupSummary summary) =>

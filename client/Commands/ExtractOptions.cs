@@ -62,14 +62,7 @@ internal sealed class ExtractOptions(CommandContext context, Command command)
         async Task<(BackupSummary Summary, long Rows, string Sha256)> WriteAsync(Func<Stream> open)
         {
             await using var table = ScratchFile.Create();
-            var (verified, count) = BackupTable.Export(
-                backup.FullName,
-                grain,
-                table,
-                separator.Value,
-                io,
-                cancellationToken
-            );
+            var (verified, count) = BackupTable.Export(backup, grain, table, separator.Value, io, cancellationToken);
             table.Position = 0;
             var digest = await SHA256.HashDataAsync(table, cancellationToken);
             table.Position = 0;

@@ -36,7 +36,11 @@ internal static class RecoverCommand
             "folder",
             "The journal directory of a stopped member. Give all that are left."
         );
-        var backup = command.AddOption<FileInfo?>("--backup", "file", "A backup. Journals continue it.");
+        var backup = command.AddOption<FileInfo?>(
+            "--backup",
+            "file",
+            $"A backup. Journals continue it. {BackupInput.Help}"
+        );
         var members = command.AddRequired<FileInfo[]>(
             "--member",
             "file",
@@ -67,10 +71,17 @@ internal static class RecoverCommand
             var founders = Array.ConvertAll(parse.GetValue(members)!, static path => MemberFile.Load(path.FullName));
             using var storage = new RecoveryStorage();
             using var progress = new OfflineProgress(context.Io.ShowProgress);
+            using var silo = new SiloProgram();
+            if (parse.GetValue(backup) is { } given)
+                sources = sources with
+                {
+                    Backup = await new BackupInput(given, context.Io).ToFileAsync(silo.PathOf("piped.pbft"), cancelled),
+                };
             var program = parse.GetValue(build) ?? [];
             var (old, state, report, lost, changed) = await RecoverStateAsync(
                 sources,
                 storage,
+                silo,
                 program,
                 progress,
                 context.Io,
@@ -122,6 +133,7 @@ internal static class RecoverCommand
     private static async Task<Recovered> RecoverStateAsync(
         RecoverySources sources,
         RecoveryStorage storage,
+        SiloProgram silo,
         string[] command,
         OfflineProgress progress,
         ConsoleIo io,
@@ -142,7 +154,6 @@ internal static class RecoverCommand
             );
         }
 
-        using var silo = new SiloProgram();
         var result = await silo.RunAsync(command, new(sources, IsRecovery: true), io, cancelled);
         using var state = BackupFile.Open(silo.PathOf(OfflineTask.StateFile), isCertified: false);
         state.Progress = progress;

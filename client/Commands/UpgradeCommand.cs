@@ -48,17 +48,23 @@ internal static class UpgradeCommand
             "Try a new build on a copy of the data. If it passes, your silo tells the cluster that you have it."
         );
         var build = SiloProgram.AddArgument(command, "the new build", ArgumentArity.OneOrMore);
-        var backup = command.AddOption<FileInfo?>("--backup", "file", "The data. By default a new backup.");
+        var backup = command.AddOption<FileInfo?>(
+            "--backup",
+            "file",
+            $"The data. By default a new backup. {BackupInput.Help}"
+        );
         var allowsRemovals = command.AddFlag("--allow-removal", "Consent to the removals that the check lists.");
         var member = new MemberOptions(context, command, signs: false);
         return context.WithAction(command, async (parse, cancelled) =>
         {
             var folder = member.FolderOf(parse);
             using var silo = new SiloProgram();
-            var path = parse.GetValue(backup)?.FullName ?? silo.PathOf("copy.pbft");
-            if (!parse.Has(backup))
+            var path = silo.PathOf("copy.pbft");
+            if (parse.GetValue(backup) is { } given)
+                path = await new BackupInput(given, context.Io).ToFileAsync(path, cancelled);
+            else
                 await BackupFiles.FetchAsync(member.SiloOf(parse), path, allowsStale: false, context.Io, cancelled);
-            var data = BackupFiles.Verify(path, context.Io);
+            var data = BackupFiles.Verify(new(path), context.Io);
             var epochs = data.Cluster
                 ?? throw new InvalidDataException(
                     "The backup is that of a local cluster, which checks a new build when it starts."

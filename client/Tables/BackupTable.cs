@@ -16,7 +16,7 @@ internal static class BackupTable
     /// <exception cref="InvalidDataException">The backup is damaged or forged.</exception>
     /// <exception cref="TableException">The backup has no such type, or the values of some grains are not known.</exception>
     public static (BackupSummary Backup, long Rows) Export(
-        string path,
+        FileInfo backup,
         string grain,
         Stream output,
         char separator,
@@ -27,7 +27,7 @@ internal static class BackupTable
         // The schema sorts after the grains, and the backup is verified only at its end. So the grains wait in a file.
         using var exported = ScratchFile.Create();
         List<string> types = [];
-        var summary = Select(path, grain, exported, types, io, cancellationToken);
+        var summary = Select(backup, grain, exported, types, io, cancellationToken);
         if (!types.Contains(grain))
             throw new TableException([
                 $"The backup has no schema of a grain type '{ErrorText.Abridge(grain)}'.{Spelling.Question(grain, types)} It has: {string.Join(", ", types.DefaultIfEmpty("none"))}.",
@@ -53,7 +53,7 @@ internal static class BackupTable
 
     /// <summary>Exports the schema and the grains of a type, which joins the parts of large values, and lists all types.</summary>
     private static BackupSummary Select(
-        string path,
+        FileInfo backup,
         string grain,
         Stream output,
         List<string> types,
@@ -63,7 +63,7 @@ internal static class BackupTable
     {
         using var spool = ScratchFile.Create();
         using var lines = new ExportWriter(output, spool, ConsoleJson.OneLine.Encoder);
-        var summary = BackupFiles.Read(path, io, (service, row) =>
+        var summary = BackupFiles.Read(backup, io, (service, row) =>
         {
             cancellationToken.ThrowIfCancellationRequested();
             if (service != ExportedEntry.GrainsTable)

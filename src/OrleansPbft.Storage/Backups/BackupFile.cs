@@ -27,6 +27,7 @@ internal sealed class BackupFile : IDisposable
 
     private readonly Stream _stream;
     private readonly ClusterFile? _cluster;
+    private long _framedBytes;
 
     private BackupFile(Stream stream, bool isCertified)
     {
@@ -105,9 +106,12 @@ internal sealed class BackupFile : IDisposable
     /// <exception cref="InvalidDataException">
     /// The backup is damaged or forged, or has an unsupported version.
     /// </exception>
-    public static BackupFile Open(string path, bool isCertified = true)
+    public static BackupFile Open(string path, bool isCertified = true) => Open(File.OpenRead(path), isCertified);
+
+    /// <inheritdoc cref="Open(string, bool)"/>
+    /// <param name="stream">A file or a pipe, which the result owns.</param>
+    public static BackupFile Open(Stream stream, bool isCertified = true)
     {
-        var stream = File.OpenRead(path);
         try
         {
             return new(stream, isCertified);
@@ -203,25 +207,32 @@ internal sealed class BackupFile : IDisposable
     {
         while (ReadFrame() is { Length: > 0 } frame)
         {
-            Progress?.Show("reading the state", _stream.Position, _stream.Length);
+            Progress?.Show("reading the state", _framedBytes, _stream.CanSeek ? _stream.Length : State.Header.Bytes);
             yield return ChunkOf(frame);
         }
 
-        if (_stream.Position < _stream.Length)
+        if (_stream.ReadByte() >= 0)
             throw new InvalidDataException("The backup file has trailing bytes.");
     }
 
     private byte[] ReadFrame()
     {
         Span<byte> length = stackalloc byte[sizeof(uint)];
-        if (
-            _stream.ReadAtLeast(length, length.Length, throwOnEndOfStream: false) < length.Length
-            || BinaryPrimitives.ReadUInt32LittleEndian(length)
-                > Math.Min(MaxFrameBytes, _stream.Length - _stream.Position)
-        )
-            throw new InvalidDataException("The backup file is truncated.");
+        Fill(length);
+        var left = _stream.CanSeek ? _stream.Length - _stream.Position : long.MaxValue;
+        if (BinaryPrimitives.ReadUInt32LittleEndian(length) > Math.Min(MaxFrameBytes, left))
+            throw Truncated();
         var frame = new byte[BinaryPrimitives.ReadInt32LittleEndian(length)];
-        _stream.ReadExactly(frame);
+        Fill(frame);
         return frame;
+
+        void Fill(Span<byte> bytes)
+        {
+            if (_stream.ReadAtLeast(bytes, bytes.Length, throwOnEndOfStream: false) < bytes.Length)
+                throw Truncated();
+            _framedBytes += bytes.Length;
+        }
+
+        static InvalidDataException Truncated() => new("The backup file is truncated.");
     }
 }
