@@ -138,13 +138,10 @@ internal static class BackupFiles
 
     /// <summary>Verifies a backup, and passes each entry on with the name of its table.</summary>
     /// <inheritdoc cref="Verify"/>
-    public static BackupSummary Read(FileInfo file, ConsoleIo io, Action<string, Row> onEntry)
-    {
-        var input = new BackupInput(file, io);
-        try
+    public static BackupSummary Read(FileInfo file, ConsoleIo io, Action<string, Row> onEntry) =>
+        new BackupInput(file, io).Read(backup =>
         {
             using var progress = new OfflineProgress(io.ShowProgress);
-            using var backup = BackupFile.Open(input.Open());
             backup.Progress = progress;
             var (tables, entries) = (backup.State.Header.Tables, 0L);
             foreach (var (table, entry) in backup.State.ReadEntries())
@@ -155,7 +152,7 @@ internal static class BackupFiles
                 entries++;
             }
 
-            return new(
+            return new BackupSummary(
                 backup.ClusterId,
                 backup.IsLocal ? null : backup.Cluster,
                 backup.Id,
@@ -163,10 +160,5 @@ internal static class BackupFiles
                 backup.Signers,
                 entries
             );
-        }
-        catch (InvalidDataException damaged)
-        {
-            throw new InvalidDataException($"{input.Name} is not a valid backup. {damaged.Message}", damaged);
-        }
-    }
+        });
 }

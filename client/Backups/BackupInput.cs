@@ -1,4 +1,5 @@
 using OrleansPbft.Security;
+using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Backups;
 
@@ -8,12 +9,23 @@ internal sealed class BackupInput(FileInfo file, ConsoleIo io)
     /// <summary>Ends the description of each argument that takes a backup.</summary>
     public const string Help = "It may be a pipe, or - for standard input.";
 
-    public string Name => IsStandardInput ? "Standard input" : file.FullName;
-
     private bool IsStandardInput => file.ToString() == "-";
 
-    /// <summary>Opens the bytes. A pipe has them only once.</summary>
-    public Stream Open() => IsStandardInput ? io.InputBytes() : File.OpenRead(file.FullName);
+    /// <summary>Opens the backup for a function. A pipe can be read only once.</summary>
+    /// <exception cref="InvalidDataException">The backup is damaged or forged. The message names the file.</exception>
+    public T Read<T>(Func<BackupFile, T> read)
+    {
+        try
+        {
+            using var backup = BackupFile.Open(Open());
+            return read(backup);
+        }
+        catch (InvalidDataException damaged)
+        {
+            var name = IsStandardInput ? "Standard input" : file.FullName;
+            throw new InvalidDataException($"{name} is not a valid backup. {damaged.Message}", damaged);
+        }
+    }
 
     /// <summary>Gets a path that can be read repeatedly, also by another process.</summary>
     /// <param name="copy">A new file, which is written unless the backup is an ordinary file.</param>
@@ -28,4 +40,6 @@ internal sealed class BackupInput(FileInfo file, ConsoleIo io)
         await bytes.CopyToAsync(target, cancelled);
         return copy;
     }
+
+    private Stream Open() => IsStandardInput ? io.InputBytes() : File.OpenRead(file.FullName);
 }

@@ -16,6 +16,7 @@ internal static class ClusterCommand
             CreateList(context),
             UpgradeCommand.Create(context),
             RecoverCommand.Create(context),
+            RehearseCommand.Create(context),
             ImportCommand.Create(context),
             JournalCommand.Create(context),
         };

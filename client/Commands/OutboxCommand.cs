@@ -15,6 +15,7 @@ internal static class OutboxCommand
         {
             CreateList(context),
             CreateEnd(context),
+            CreateRelease(context),
         };
 
     private static Command CreateList(CommandContext context)
@@ -102,6 +103,20 @@ internal static class OutboxCommand
                 ended.AddRange(page);
                 context.Io.ShowProgress($"ending: {ended.Count:N0} of {chosen.Length:N0} requests");
             }
+        });
+    }
+
+    private static Command CreateRelease(CommandContext context)
+    {
+        var command = new Command("release", "Let a restored local cluster run its waiting requests, and later ones.");
+        var member = new MemberOptions(context, command, signs: false);
+        return context.WithAction(command, async (parse, cancelled) =>
+        {
+            var answer = await OutboxReleaseAnswer.RequestAsync(member.SiloOf(parse), cancelled);
+            return CommandOutput.Done(
+                [answer.WasHeld ? "The outbox runs now." : "The outbox was not held."],
+                new { answer.WasHeld }
+            );
         });
     }
 

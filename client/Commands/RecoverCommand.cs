@@ -41,12 +41,16 @@ internal static class RecoverCommand
             "file",
             $"A backup. Journals continue it. {BackupInput.Help}"
         );
-        var members = command.AddRequired<FileInfo[]>(
+        var members = command.AddOption<FileInfo[]>(
             "--member",
             "file",
-            $"The {ConfigFolder.Member} of a founder of the new cluster, with new keys. Give one for each."
+            $"The {ConfigFolder.Member} of a founder of the new cluster, with new keys. Give one for each, and none for a local cluster."
         );
-        var output = command.AddRequired<DirectoryInfo>("--out", "folder", "The new folder for document and state.");
+        var output = command.AddRequired<DirectoryInfo>(
+            "--out",
+            "folder",
+            "The new folder for document and state. For a local cluster, its new JournalDirectory."
+        );
         var skipped = command.AddOption<long[]>("--skip", "sequence", "Leave out a batch that halts replicas.");
         var until = command.AddOption<long?>("--until", "sequence", "Leave out everything after this batch.");
         var resetTime = command.AddOption<DateTimeOffset?>(
@@ -55,6 +59,7 @@ internal static class RecoverCommand
             "Set the agreed time back to this one, such as 2030-01-31T12:00Z."
         );
         var inheritance = new InheritanceOptions(command);
+        var local = new LocalRecovery(command, context.Io);
         return context.WithAction(command, async (parse, cancelled) =>
         {
             var sources = new RecoverySources(
@@ -67,6 +72,21 @@ internal static class RecoverCommand
                 throw new UsageException("Give the data with --journal or --backup.");
             var (folder, keys) = (parse.GetRequiredValue(output), inheritance.Read(parse));
             KeyFolder.RequireEmpty(folder);
+            if (parse.GetValue(members) is null or [])
+            {
+                if (
+                    sources is not { Journals: [], Skipped: [], Until: null }
+                    || keys is not { Kept: [], LeftOut: [] }
+                    || parse.GetValue(build) is [_, ..]
+                )
+                    throw new UsageException(
+                        "Give --member for each founder. A local cluster has none, and is restored from its --backup alone: without journals, batches, inherited keys or a silo's command."
+                    );
+                return local.Run(parse, parse.GetValue(backup)!, folder, parse.GetValue(resetTime));
+            }
+
+            if (Array.Find(local.Options, parse.Has) is { } option)
+                throw new UsageException($"{option.Name} is for a local cluster, which has no --member.");
             await context.Io.ConfirmAsync(ForkWarning, cancelled);
             var founders = Array.ConvertAll(parse.GetValue(members)!, static path => MemberFile.Load(path.FullName));
             using var storage = new RecoveryStorage();
@@ -88,12 +108,6 @@ internal static class RecoverCommand
                 cancelled
             );
             var time = TimeOf(state, context.Io.Time.GetUtcNow(), parse.GetValue(resetTime));
-            if (time != state.Header.Timestamp)
-                report =
-                [
-                    .. report,
-                    $"The agreed time changes from {state.Header.Timestamp.ToDateTimeOffset():u} to {time.ToDateTimeOffset():u}.",
-                ];
             var (file, start, earlier) = Found(old, state, founders, time, keys, mayLackCalls: changed is not null);
             KeyFolder.Create(folder.FullName);
             BackupFile.Save(
@@ -106,6 +120,7 @@ internal static class RecoverCommand
             report =
             [
                 .. report,
+                .. DescribeTime(state, time),
                 .. ListOutgoing(state, lost, context.Io.Time.GetUtcNow(), folder),
                 .. RevivedKeys.FindSettings(file.Founding, StateRecovery.ConfigurationAfter(state, old), old.Current),
                 .. changed is null ? [] : ListRevived(start, file.Founding.Access, changed, folder),
@@ -167,23 +182,24 @@ internal static class RecoverCommand
     }
 
     /// <summary>Saves what the grains may already have sent to external systems, and returns a summary.</summary>
-    private static List<string> ListOutgoing(
+    internal static List<string> ListOutgoing(
         StateSnapshot state,
         JsonObject[]? lost,
         DateTimeOffset now,
-        DirectoryInfo folder
+        DirectoryInfo folder,
+        bool isHeld = false
     )
     {
-        var grains = IndexOf(ExportedEntry.GrainsTable, state);
+        var grains = state.Header.IndexOf(ExportedEntry.GrainsTable);
         if (grains < 0)
             return [];
         var agreed = state.Header.Timestamp.ToDateTimeOffset();
         return SaveList(folder, OutgoingWork.FileName, writer =>
-            OutgoingWork.Write(state.OpenTables()[grains], lost, agreed > now ? agreed : now, writer)
+            OutgoingWork.Write(state.OpenTables()[grains], lost, agreed > now ? agreed : now, writer, isHeld)
         );
     }
 
-    private static List<string> ListRevived(
+    internal static List<string> ListRevived(
         StateSnapshot start,
         AccessMode access,
         string[] changed,
@@ -191,7 +207,7 @@ internal static class RecoverCommand
     )
     {
         var tables = start.OpenTables();
-        var grains = tables.ElementAtOrDefault(IndexOf(ExportedEntry.GrainsTable, start));
+        var grains = tables.ElementAtOrDefault(start.Header.IndexOf(ExportedEntry.GrainsTable));
         return SaveList(folder, RevivedKeys.FileName, writer =>
             RevivedKeys.Write(grains, access == AccessMode.Listed ? tables[^2] : null, changed, writer)
         );
@@ -209,8 +225,13 @@ internal static class RecoverCommand
         return summary;
     }
 
-    private static int IndexOf(string tableName, StateSnapshot state) =>
-        state.Header.Tables.Select(static table => table.Name).ToList().IndexOf(tableName);
+    internal static string[] DescribeTime(StateSnapshot state, Instant time) =>
+        time == state.Header.Timestamp
+            ? []
+            :
+            [
+                $"The agreed time changes from {state.Header.Timestamp.ToDateTimeOffset():u} to {time.ToDateTimeOffset():u}.",
+            ];
 
     private static IReplicatedService[] CreateBuiltIn(ClusterConfiguration configuration)
     {
@@ -258,7 +279,7 @@ internal static class RecoverCommand
     /// This machine's clock is not used as the value, because all organisations that found the cluster must compute the
     /// same state.
     /// </summary>
-    private static Instant TimeOf(StateSnapshot state, DateTimeOffset now, DateTimeOffset? reset)
+    internal static Instant TimeOf(StateSnapshot state, DateTimeOffset now, DateTimeOffset? reset)
     {
         var time = reset ?? state.Header.Timestamp.ToDateTimeOffset();
         if (time > now + MaxAhead || time < DateTimeOffset.UnixEpoch)
@@ -300,11 +321,7 @@ internal static class RecoverCommand
         var clients = last.Access == AccessMode.Listed ? staying : null;
         var authority = last.RoleAuthority.RestrictTo([.. founders.Select(static founder => founder.Name)]);
         var sequence = state.Sequence.RoundUp(last.Options.CheckpointInterval);
-        // Start a new ledger. The old ledger may have grown beyond this state, so continuing from here could contradict
-        // the receipts that clients already hold.
-        var ledger = IndexOf(ILedger.TableName, state);
-        var buffer = new StateBuffer(state.Without(0, ledger, state.Header.Tables.Length - 1));
-        new SessionTable(last.Options).State.CommitTo(buffer.Tables[0]);
+        var buffer = StateRecovery.BeginNewCluster(state);
         var register = last.Access == AccessMode.Listed ? ClientRegister.Open(new(buffer.Tables[^2])) : null;
         var entries = register?.ReadAll() ?? [];
         register?.SetPermanent(
@@ -312,7 +329,7 @@ internal static class RecoverCommand
                 .Found(founders, last.Service, last.Options, clients, authority.Settings)
                 .Founding.PermanentClients
         );
-        var hasGrains = IndexOf(ExportedEntry.GrainsTable, state) >= 0;
+        var hasGrains = state.Header.IndexOf(ExportedEntry.GrainsTable) >= 0;
         var earlier = keys.Apply(hasGrains ? register : null, entries, mayLackRevocations: mayLackCalls);
         register?.State.CommitTo(buffer.Tables[^2]);
 

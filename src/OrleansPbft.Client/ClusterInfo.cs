@@ -69,7 +69,14 @@ public sealed class ClusterInfo
     internal bool IsLocal => Configuration is null;
 
     /// <summary>The id of the cluster from which this one was recovered, if any.</summary>
-    internal string? RecoveredFrom => Configuration?.Settings.GetValueOrDefault(Setting.RecoveredFrom);
+    internal string? RecoveredFrom
+    {
+        get => field ?? Configuration?.Settings.GetValueOrDefault(Setting.RecoveredFrom);
+        init;
+    }
+
+    /// <summary>True for the throwaway copy of a backup, which is no successor of any cluster.</summary>
+    internal bool IsRehearsal { get; init; }
 
     /// <summary>
     /// All epochs up to this one. Null for a local cluster, and for an epoch that is only proposed. The founders'
@@ -188,7 +195,9 @@ public sealed class ClusterInfo
             Parameters: Membership.Parameters.ToHex(),
             Configuration: Configuration?.Settings,
             Founding: Epoch > 0 ? History?.Founding.Settings : null,
-            Epochs: Epoch > 0 ? JsonElement.Parse(EpochCertificate.EncodePage([.. Certificates])) : null
+            Epochs: Epoch > 0 ? JsonElement.Parse(EpochCertificate.EncodePage([.. Certificates])) : null,
+            IsLocal ? RecoveredFrom : null,
+            IsRehearsal
         );
 
     /// <summary>Serializes this description in the format of <c>GET /v1/cluster</c>.</summary>
@@ -281,7 +290,11 @@ public sealed class ClusterInfo
         options.MaxSessionReplyBytes = (int)Math.Min(256 << 20, 4L * options.MaxReplyResultBytes);
         return options.Problems() is { Count: > 0 } problems
             ? throw new InvalidDataException(string.Join(' ', problems))
-            : new(membership, options, document.Service);
+            : new(membership, options, document.Service)
+            {
+                RecoveredFrom = document.RecoveredFrom,
+                IsRehearsal = document.IsRehearsal,
+            };
     }
 
     private static PublicKey ReadKey(ReplicaDocument? replica, int id) =>

@@ -15,6 +15,9 @@ internal static class FormatVersions
     /// <summary>This build runs every version from <see cref="Oldest"/> to this.</summary>
     public const int Newest = 3;
 
+    /// <summary>True if the backup of a local cluster names its settings and its silo's key.</summary>
+    public static bool BacksUpLocalSilo(ProtocolOptions options) => options.FormatVersion >= 3;
+
     /// <summary>
     /// Returns an error message if the cluster's format version is too new for this build, and otherwise null.
     /// </summary>

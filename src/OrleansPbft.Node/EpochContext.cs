@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
+using OrleansPbft.Storage;
 
 namespace OrleansPbft.Node;
 
@@ -80,6 +81,16 @@ internal sealed class EpochContext : IReplicaEpoch
     /// </summary>
     public ImmutableArray<ReplicaId> Hosted { get; }
 
+    /// <summary>The backup from which a local cluster was restored; null for any other cluster.</summary>
+    public LocalOrigin? Origin { get; private init; }
+
+    /// <inheritdoc cref="RehearsedCluster.Members"/>
+    public string[]? RehearsedMembers => Origin?.Rehearsal?.Members;
+
+    /// <summary>The key of a restored silo, and then those of its predecessors. Empty in any other cluster.</summary>
+    public ClientId[] SiloKeys =>
+        [.. (Origin?.SiloKeys ?? []).Select(static key => ClientId.TryParse(key, out var id) ? id : default)];
+
     /// <summary>Why this process runs no replica in this epoch, and what to do; null if it runs one.</summary>
     public string? Inactive { get; private init; }
 
@@ -96,15 +107,24 @@ internal sealed class EpochContext : IReplicaEpoch
         ProtocolOptions options,
         string service,
         ImmutableArray<KeyPair> keys,
-        RoleAuthorityList roleAuthority
+        RoleAuthorityList roleAuthority,
+        LocalOrigin? origin = null
     )
     {
         var membership = new Membership(
             [.. keys.Select(static key => key.PublicKey)],
             AgreedParameters.DigestOf(service, options, roleAuthority)
         );
-        return new(new(membership, options, service), file: null, [.. options.Cluster.All], [.. keys], options)
+        if (origin is not null)
+            options = options with { Start = origin.StartOf(options, membership.Id) };
+        var info = new ClusterInfo(membership, options, service)
         {
+            RecoveredFrom = origin is { Rehearsal: null } ? origin.From : null,
+            IsRehearsal = origin?.Rehearsal is not null,
+        };
+        return new(info, file: null, [.. options.Cluster.All], [.. keys], options)
+        {
+            Origin = origin,
             RoleAuthority = roleAuthority,
         };
     }

@@ -494,7 +494,8 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
         /// <summary>The cluster's id; empty for a stand-in in a test.</summary>
         public string Cluster => $"{client.Signer.Cluster?.Id}";
 
-        public bool IsLocal => client.Signer.Cluster?.IsLocal != false;
+        /// <summary>False for a rehearsal too, which must take over no tables.</summary>
+        public bool IsLocal => client.Signer.Cluster is null or { IsLocal: true, IsRehearsal: false };
 
         public string? Predecessor => client.Signer.Cluster?.RecoveredFrom;
 

@@ -53,6 +53,9 @@ internal sealed class ReplicatedGrainService
     /// <summary>The clients that may use the cluster; null if all may.</summary>
     public IClientList? ListedClients { get; set; }
 
+    /// <summary>The key of a restored local cluster's silo, and then those of its predecessors.</summary>
+    public ClientId[] SiloKeys { get; set; } = [];
+
     /// <summary>The removals that the members have approved. Set this before <see cref="Restore"/>.</summary>
     public RemovalConsent Removals { get; set; } = RemovalConsent.None;
 
@@ -226,5 +229,8 @@ internal sealed class ReplicatedGrainService
         GrainFeatures.Create().Any(feature => feature.IsOutdated(Values, _classes, Removals, GrainFormat.Of(Options)));
 
     private GrainSettings GetSettings() =>
-        new($"{Cluster}", RoleAuthority, ListedClients, Members, _applier.MayHaveHidden, _applier.Restores, Removals);
+        new($"{Cluster}", RoleAuthority, ListedClients, Members, _applier.MayHaveHidden, _applier.Restores, Removals)
+        {
+            SiloKeys = SiloKeys,
+        };
 }

@@ -47,7 +47,7 @@ internal sealed class GrainsModule : IGrainsModule
     /// </remarks>
     public IEnumerable<string> FindProblems(IServiceProvider silo) =>
         GrainClassCheck
-            .Run(TypesIn(silo), silo.GetService<IServiceProviderIsKeyedService>())
+            .Run(TypesIn(silo), ProgramOf(silo).GetService<IServiceProviderIsKeyedService>())
             .Problems.Select(static finding => finding.Problem);
 
     public void Configure(
@@ -65,6 +65,7 @@ internal sealed class GrainsModule : IGrainsModule
         grains.RoleAuthority = cluster.RoleAuthority;
         grains.ListedClients = clients;
         grains.Removals = removals;
+        grains.SiloKeys = cluster.SiloKeys;
         grains.Members = new([.. keys.Select((_, i) => OutboxWorker.NameOf(cluster, new(i)))], keys)
         {
             Clients = [.. cluster.Configuration?.MemberClients ?? []],
@@ -108,7 +109,10 @@ internal sealed class GrainsModule : IGrainsModule
             stopped(provider)
         )
         {
-            ForwardsToOrleans = provider.GetRequiredService<SiloKeyDirectory>().IsOldest,
+            // In a rehearsal, a notification would activate an ordinary grain, which may do anything.
+            ForwardsToOrleans = provider.GetService<RehearsedProgram>() is null
+                ? provider.GetRequiredService<SiloKeyDirectory>().IsOldest
+                : static () => false,
         });
         services.AddHostedService<ObserverStarter>();
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IOutgoingGrainCallFilter, TransactionBoundary>());
@@ -119,12 +123,15 @@ internal sealed class GrainsModule : IGrainsModule
     /// includes classes that only implement a replicated grain's interface, so that validation can reject them.
     /// </summary>
     public static IEnumerable<Type> TypesIn(IServiceProvider provider) =>
-        provider
+        ProgramOf(provider)
             .GetRequiredService<IOptions<TypeManifestOptions>>()
             .Value.InterfaceImplementations.Where(GrainClassCheck.IsGrain);
 
+    private static IServiceProvider ProgramOf(IServiceProvider silo) =>
+        silo.GetService<RehearsedProgram>()?.Services ?? silo;
+
     private static GrainClasses CreateClasses(IServiceProvider provider) =>
-        new(TypesIn(provider), provider)
+        new(TypesIn(provider), ProgramOf(provider))
         {
             Profiler = MethodMetrics.CreateProfiler(
                 provider.GetRequiredService<IMeterFactory>(),

@@ -45,3 +45,6 @@ internal interface IGrainsModule
 
     IGrainImport CreateImport(IServiceProvider silo, ReplicatedState empty, OrderedStore store, string? defaultDomain);
 }
+
+/// <summary>In the host of a rehearsal, the application's own container, which has the grains and what they inject.</summary>
+internal sealed record RehearsedProgram(IServiceProvider Services);

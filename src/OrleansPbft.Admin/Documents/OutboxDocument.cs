@@ -70,3 +70,16 @@ internal sealed record OutboxEndRequest(Guid[] Ids, string Reason)
 /// <summary>The JSON that answers <c>POST /v1/outbox/end</c>.</summary>
 /// <param name="Ended">The ids of the requests that were waiting for the silo's member.</param>
 internal sealed record OutboxEndAnswer(Guid[] Ended);
+
+/// <summary>The JSON that answers <c>POST /v1/outbox/release</c>.</summary>
+/// <param name="WasHeld">False if the outbox was running already.</param>
+internal sealed record OutboxReleaseAnswer(bool WasHeld)
+{
+    public const string Path = "/v1/outbox/release";
+
+    public static async Task<OutboxReleaseAnswer> RequestAsync(Uri silo, CancellationToken cancelled)
+    {
+        var answer = await SiloHttp.AskAsync(HttpMethod.Post, silo, Path, json: null, cancelled);
+        return SiloHttp.Read(answer, StatusJson.Default.OutboxReleaseAnswer, silo, Path);
+    }
+}

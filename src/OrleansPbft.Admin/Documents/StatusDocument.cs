@@ -283,4 +283,5 @@ public sealed record ReplicaStatusDocument(
 [JsonSerializable(typeof(OutboxDocument))]
 [JsonSerializable(typeof(OutboxEndRequest))]
 [JsonSerializable(typeof(OutboxEndAnswer))]
+[JsonSerializable(typeof(OutboxReleaseAnswer))]
 internal sealed partial class StatusJson : JsonSerializerContext;

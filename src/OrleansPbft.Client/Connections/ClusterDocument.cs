@@ -31,6 +31,8 @@ namespace OrleansPbft;
 /// The certificates that lead from <see cref="Founding"/> to <see cref="Configuration"/>, as in a cluster file. Omitted
 /// until the configuration has changed.
 /// </param>
+/// <param name="RecoveredFrom">For a restored local cluster, the id of the cluster that has made the backup.</param>
+/// <param name="IsRehearsal">True for the throwaway copy of a backup. Omitted for any other cluster.</param>
 [Experimental("PBFT902")]
 public sealed record ClusterDocument(
     string ClusterId,
@@ -48,7 +50,9 @@ public sealed record ClusterDocument(
         IReadOnlyDictionary<string, string>? Configuration = null,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
         IReadOnlyDictionary<string, string>? Founding = null,
-    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] JsonElement? Epochs = null
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] JsonElement? Epochs = null,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] string? RecoveredFrom = null,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool IsRehearsal = false
 );
 
 /// <summary>One replica in the JSON of <c>GET /v1/cluster</c>.</summary>

@@ -496,7 +496,8 @@ internal sealed class ReplicatedState
         return false;
     }
 
-    private static Digest DigestOf(ProtocolOptions options, ClusterId cluster)
+    /// <summary>Computes the <see cref="Configuration"/> of a local cluster.</summary>
+    internal static Digest DigestOf(ProtocolOptions options, ClusterId cluster)
     {
         // Settings that change how a batch executes must be equal everywhere. A replica with other settings is noticed
         // at the first checkpoint.

@@ -52,6 +52,18 @@ internal readonly struct IdempotencyStore(ServiceState state, Instant now)
     /// <summary>Returns the row of an id; null if the id is free.</summary>
     public SpentId? Find(string key) => FindStored(key) is { } spent && now < spent.ExpiresAt ? spent : null;
 
+    /// <summary>Returns the row that the first of some keys has for the id of an unsigned call; null if none has one.</summary>
+    public SpentId? FindOfAny(ClientId[] owners, GrainCall call)
+    {
+        foreach (var owner in owners)
+        {
+            if (Find(KeyOf(owner, call, isSigned: false)) is { } spent)
+                return spent;
+        }
+
+        return null;
+    }
+
     /// <summary>Keeps a key that both signs through a relay and calls directly from running one id in both ways.</summary>
     /// <remarks>The two kinds of row have other forms and lifetimes, so neither can answer for the other.</remarks>
     /// <exception cref="OperationRejectedException">The id has an outcome of that kind.</exception>

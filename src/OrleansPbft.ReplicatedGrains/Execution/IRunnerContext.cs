@@ -15,7 +15,15 @@ internal sealed record GrainSettings(
     bool MayHaveHidden,
     int Restores,
     RemovalConsent Removals
-);
+)
+{
+    /// <inheritdoc cref="ReplicatedGrainService.SiloKeys"/>
+    public ClientId[] SiloKeys { get; init; } = [];
+
+    /// <summary>Lists the keys whose call ids hold for a client too.</summary>
+    public ClientId[] PredecessorsOf(ClientId client) =>
+        SiloKeys is [var silo, _, ..] && silo == client ? SiloKeys[1..] : [];
+}
 
 /// <summary>What the calls on one snapshot share.</summary>
 internal interface IRunnerContext

@@ -65,6 +65,12 @@ internal static class ConfigFolder
     /// <summary>The directory of the journals, unless the settings name another one.</summary>
     public const string Journals = "journal";
 
+    /// <summary>The folder in a local cluster's journal directory that has the keys of its replicas and its silo.</summary>
+    public const string LocalKeys = "keys";
+
+    /// <summary>Gets the key file of a replica in the folder <see cref="LocalKeys"/>.</summary>
+    public static string ReplicaKeyIn(string keys, int replica) => Path.Combine(keys, $"replica-{replica}.pem");
+
     /// <summary>
     /// Returns the path of the file that holds the successor of the key in <paramref name="keyFile"/> during a key
     /// rotation.

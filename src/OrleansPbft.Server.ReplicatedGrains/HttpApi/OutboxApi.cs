@@ -25,6 +25,11 @@ internal static class OutboxApi
                 $"Ends up to {OutboxDocument.PageSize} requests that wait for this silo's member. Their grains get the status Cancelled."
             )
             .WithDescription("'ended' lists those that still waited.");
+        outbox
+            .MapPost(OutboxReleaseAnswer.Path, Release)
+            .WithSummary(
+                "Lets a restored local cluster run its outbox requests. 'wasHeld' is false if it already did."
+            );
     }
 
     private static Ok<OutboxDocument> List(SiloServices silo, string? after)
@@ -36,6 +41,9 @@ internal static class OutboxApi
             silo.Outbox.List(position) ?? throw new BadHttpRequestException("This silo runs no replica now.")
         );
     }
+
+    private static Ok<OutboxReleaseAnswer> Release(SiloServices silo) =>
+        TypedResults.Ok(new OutboxReleaseAnswer(silo.Container.GetRequiredService<OutboxHold>().Release()));
 
     private static async Task<IResult> EndAsync(
         OutboxEndRequest request,

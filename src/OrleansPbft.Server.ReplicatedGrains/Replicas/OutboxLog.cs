@@ -40,4 +40,8 @@ internal static partial class OutboxLog
         "The request {Request} {Id} of the outbox was carried out, but its grain cannot get the answer. {Reason}"
     )]
     public static partial void OutboxAnswerUnusable(this ILogger log, string request, Guid id, string reason);
+
+    /// <summary>The silo of a restored local cluster or of a rehearsal has started, and holds its outbox.</summary>
+    [LoggerMessage(1413, LogLevel.Warning, "No request of the outbox runs. {Reason}")]
+    public static partial void OutboxHeld(this ILogger log, string reason);
 }

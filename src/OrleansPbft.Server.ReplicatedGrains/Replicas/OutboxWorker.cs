@@ -27,6 +27,7 @@ internal sealed class OutboxWorker(
     IEnumerable<OutboxHandler> handlers,
     CurrentEpoch epochs,
     GrainMonitor monitor,
+    OutboxHold hold,
     TimeProvider time,
     ILogger<OutboxWorker> log
 ) : BackgroundService
@@ -68,7 +69,7 @@ internal sealed class OutboxWorker(
 
     /// <summary>The name under which grains know a replica's member.</summary>
     public static string NameOf(EpochContext cluster, ReplicaId replica) =>
-        cluster.NameOf(replica) ?? MemberKeys.LocalName(replica.Index);
+        cluster.NameOf(replica) ?? cluster.RehearsedMembers?[replica.Index] ?? MemberKeys.LocalName(replica.Index);
 
     /// <summary>Lists the requests that wait for this silo's members, the oldest first.</summary>
     /// <returns>One page; null if the silo runs no replica now.</returns>
@@ -114,6 +115,9 @@ internal sealed class OutboxWorker(
     {
         if (!epochs.Cluster.Replicates(GrainCall.Service))
             return;
+        if (hold.Reason is { } reason)
+            log.OutboxHeld(reason);
+        await hold.Released.WaitAsync(stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         Dictionary<string, EventPosition> lastSeen = [];
         while (!stoppingToken.IsCancellationRequested)
         {
@@ -197,7 +201,7 @@ internal sealed class OutboxWorker(
             new Instant(request.Sent).ToDateTimeOffset(),
             job?.Attempts ?? 0,
             request.Deadline is { } deadline ? new Instant(deadline).ToDateTimeOffset() : null,
-            job?.LastError
+            job?.LastError ?? hold.Reason
         );
     }
 

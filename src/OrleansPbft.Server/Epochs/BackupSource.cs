@@ -28,6 +28,7 @@ internal sealed class BackupSource(
     CurrentEpoch epochs,
     SiloNodes nodes,
     SiloClients clients,
+    CallerKey callerKey,
     TimeProvider time,
     ILogger<BackupSource> log,
     ReplicaFolder? folder = null
@@ -75,7 +76,11 @@ internal sealed class BackupSource(
                 replica.State.Configuration,
                 lease.Certificate,
                 state.Header,
-                key
+                key,
+                LocalSilo.Of(
+                    LocalSetup.Of(cluster.Service, cluster.RoleAuthority, cluster.Options),
+                    [.. cluster.SiloKeys.Prepend(callerKey.Keys.ClientId).Distinct().Select(static id => $"{id}")]
+                )
             );
         return new(
             BackupFile.Encode(head, state.ReadAll()),

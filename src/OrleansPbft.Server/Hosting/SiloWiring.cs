@@ -210,7 +210,7 @@ internal static class SiloWiring
         services.AddSingleton<JournalReporter>();
         services.AddSingleton<FailureLog>();
         services.AddSingleton<SiloNodes>().AddSingleton<BackupSource>();
-        services.AddSingleton<CallQuarantine>();
+        services.AddSingleton<CallQuarantine>().AddSingleton<OutboxHold>();
         services.AddSingleton<ReplicaFactory>();
         services.AddSingleton<StatusCollector>().AddSingleton<OtherSilos>().AddSingleton<ReplicaFaults>();
         services.AddSingleton<SiloServices>().AddSingleton<WebServerFactory>();
@@ -233,7 +233,8 @@ internal static class SiloWiring
             ServiceDescriptor.Singleton<IHostedService>(static provider =>
             {
                 _ = provider.GetRequiredService<IOptions<PbftOptions>>().Value;
-                return ActivatorUtilities.CreateInstance<OfflineTaskRunner>(provider);
+                return Rehearsal.FindRequested(provider)
+                    ?? (IHostedService)ActivatorUtilities.CreateInstance<OfflineTaskRunner>(provider);
             })
         );
         services.AddHostedService<PbftStarter>();

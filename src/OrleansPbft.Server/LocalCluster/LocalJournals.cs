@@ -37,6 +37,10 @@ internal sealed class LocalJournals(
         // Taking a lock writes its owner's name, so refuse a newer version before that. Another silo may still change
         // the limits until the locks are taken, so they are read again afterwards.
         ReadLimits();
+        if (cluster.Origin is not null)
+            JournalAccessException.Guard(root, () =>
+                RestoredJournals.Create(root, cluster, services.Create(cluster).Select(static service => service.Name))
+            );
         var present = cluster.Hosted.Where(Exists).ToArray();
         foreach (var replica in present)
             Acquire(cluster.Id, replica);

@@ -14,7 +14,7 @@ namespace OrleansPbft.Server;
 /// </summary>
 internal static class LocalKeys
 {
-    private const string Folder = "keys";
+    private const string Folder = ConfigFolder.LocalKeys;
     private const string RoleAuthorityFile = "role-authority.txt";
 
     /// <summary>Makes a local cluster. With journals it has the same keys at every start, and so the same id.</summary>
@@ -26,7 +26,18 @@ internal static class LocalKeys
         keys ??= settings.HasJournals
             ? LoadOrCreate(settings.JournalDirectory, settings.Replicas, roleAuthority)
             : [.. Enumerable.Range(0, settings.Replicas).Select(static _ => KeyPair.Create())];
-        return EpochContext.CreateLocal(options, ILedger.AddTo(settings.Service, options), keys.Value, roleAuthority);
+        var origin = settings.HasJournals
+            ? JournalAccessException.Guard(settings.JournalDirectory, () =>
+                LocalOrigin.Load(new DirectoryStorage(settings.JournalDirectory))
+            )
+            : null;
+        return EpochContext.CreateLocal(
+            options,
+            ILedger.AddTo(settings.Service, options),
+            keys.Value,
+            roleAuthority,
+            origin
+        );
     }
 
     /// <summary>Reads the keys of n replicas, or makes them if there are none.</summary>
@@ -86,6 +97,8 @@ internal static class LocalKeys
             );
         }
 
+        if (RestoredJournals.IsUnused(journalDirectory)) // its first start compares all settings with the backup
+            SaveRoleAuthority(folder, roleAuthority);
         RequireRoleAuthority(folder, roleAuthority);
         return [.. Enumerable.Range(0, replicas).Select(i => KeyFile.Load(PathOf(folder, i)))];
     }
@@ -143,5 +156,5 @@ internal static class LocalKeys
         new DirectoryStorage(Path.GetDirectoryName(folder)!).FlushDirectory();
     }
 
-    private static string PathOf(string folder, int replica) => Path.Combine(folder, $"replica-{replica}.pem");
+    private static string PathOf(string folder, int replica) => ConfigFolder.ReplicaKeyIn(folder, replica);
 }

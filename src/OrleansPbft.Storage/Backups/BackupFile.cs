@@ -19,10 +19,11 @@ internal sealed class BackupFile : IDisposable
 {
     /// <summary>Tells the operator what to do with the data of a local cluster, where a command needs that of members.</summary>
     public const string LocalClusterAdvice =
-        "To move a local cluster to a federation, run 'pbft backup' while it runs, then 'backup export' and 'cluster import'. See 'pbft docs pilot'.";
+        "To restore a local cluster, give 'cluster recover' only its --backup and --out. To move it to a federation, see 'pbft docs pilot'.";
 
     private const string Title = "OrleansPbft backup ";
     private const int Version = 7;
+    private const int VersionWithSilo = 8; // older builds would take the unknown property for damage
     private const int MaxFrameBytes = 128 << 20; // twice the limit for an operation's result, which the state may hold
 
     private readonly Stream _stream;
@@ -32,14 +33,14 @@ internal sealed class BackupFile : IDisposable
     private BackupFile(Stream stream, bool isCertified)
     {
         _stream = stream;
-        var line = new byte[Magic.Length];
+        var line = new byte[MagicOf(Version).Length];
         var words = Encoding.ASCII.GetString(line, 0, stream.ReadAtLeast(line, line.Length, throwOnEndOfStream: false));
-        if (!Magic.SequenceEqual(line))
+        if (!MagicOf(Version).SequenceEqual(line) && !MagicOf(VersionWithSilo).SequenceEqual(line))
             throw new InvalidDataException(
                 words.StartsWith(Title, StringComparison.Ordinal)
                 && int.TryParse(words.AsSpan(Title.Length), out var version)
-                && version != Version
-                    ? FormatVersions.DescribeOther("The backup", version, Version)
+                && version is not (Version or VersionWithSilo)
+                    ? FormatVersions.DescribeOther("The backup", version, version < Version ? Version : VersionWithSilo)
                     : "The file is not an OrleansPbft backup."
             );
         var head = ReadHead();
@@ -55,7 +56,8 @@ internal sealed class BackupFile : IDisposable
                     head.State.Verify(_cluster.Current);
                 break;
             case { Cluster: null, Local: { } local }:
-                (ClusterId, Id) = local.Verify(head.State);
+                (ClusterId, Id) = local.Verify(head.State, isCertified);
+                Local = local;
                 break;
             default:
                 throw new InvalidDataException("The backup file's header must describe one cluster.");
@@ -74,6 +76,9 @@ internal sealed class BackupFile : IDisposable
 
     /// <summary>True for the backup of a local cluster, whose one process has made all signatures.</summary>
     public bool IsLocal => _cluster is null;
+
+    /// <summary>Describes the cluster; null unless the backup <see cref="IsLocal"/>.</summary>
+    public LocalClusterContent? Local { get; }
 
     /// <summary>The cluster file in the backup file.</summary>
     /// <exception cref="InvalidDataException">The backup <see cref="IsLocal"/>.</exception>
@@ -96,8 +101,6 @@ internal sealed class BackupFile : IDisposable
 
     /// <summary>Reads and verifies the state's rows.</summary>
     public StateReader State { get; }
-
-    private static byte[] Magic { get; } = Encoding.ASCII.GetBytes($"{Title}{Version}\n");
 
     /// <summary>Opens a file, and verifies everything but the state's rows.</summary>
     /// <param name="isCertified">
@@ -136,7 +139,7 @@ internal sealed class BackupFile : IDisposable
     public static IEnumerable<ReadOnlyMemory<byte>> Encode(BackupHead content, IEnumerable<Chunk> chunks)
     {
         var head = JsonSerializer.SerializeToUtf8Bytes(content, BackupJson.Default.BackupHead);
-        yield return Magic.ToArray();
+        yield return MagicOf(content.Local?.Silo is null ? Version : VersionWithSilo);
         yield return LengthOf(head.Length);
         yield return head;
         foreach (var chunk in chunks)
@@ -149,11 +152,13 @@ internal sealed class BackupFile : IDisposable
     }
 
     /// <summary>Writes a state that nobody has signed to a new file.</summary>
-    public static void Save(string path, ClusterFile cluster, StateSnapshot state) => FileSync.Replace(path, file =>
+    public static void Save(string path, ClusterFile cluster, StateSnapshot state) =>
+        Save(path, new BackupHead(cluster.ToContent(), new(state.Sequence.Value, state.Header.Encode(), [])), state);
+
+    /// <inheritdoc cref="Save(string, ClusterFile, StateSnapshot)"/>
+    public static void Save(string path, BackupHead head, StateSnapshot state) => FileSync.Replace(path, file =>
         {
-            foreach (
-                var piece in Encode(cluster, new(state.Sequence.Value, state.Header.Encode(), []), state.ReadAll())
-            )
+            foreach (var piece in Encode(head, state.ReadAll()))
                 file.Write(piece.Span);
         });
 
@@ -166,6 +171,8 @@ internal sealed class BackupFile : IDisposable
         State.Dispose();
         _stream.Dispose();
     }
+
+    private static byte[] MagicOf(int version) => Encoding.ASCII.GetBytes($"{Title}{version}\n");
 
     private static byte[] LengthOf(int bytes)
     {

@@ -14,20 +14,23 @@ internal sealed record BackupHead(
 )
 {
     /// <param name="votingKey">The key of the replica that has the certificate.</param>
+    /// <param name="silo">Left out under the versions that older builds read.</param>
     public static BackupHead OfLocalCluster(
         Membership membership,
         ProtocolOptions options,
         Digest settings,
         CheckpointCertificate certificate,
         StateHeader header,
-        KeyPair votingKey
+        KeyPair votingKey,
+        LocalSilo silo
     )
     {
         var local = new LocalClusterContent(
             [.. membership.Replicas.Select(static key => key.ToString())],
             membership.Parameters.ToHex(),
             settings.ToHex(),
-            options.FormatVersion
+            options.FormatVersion,
+            FormatVersions.BacksUpLocalSilo(options) ? silo : null
         );
         return new(
             Cluster: null,
@@ -41,13 +44,21 @@ internal sealed record BackupHead(
 /// <param name="Replicas">The public keys of the replicas, in the order of their ids.</param>
 /// <param name="Parameters">See <see cref="Membership.Parameters"/>.</param>
 /// <param name="Settings">The <see cref="ReplicatedState.Configuration"/>, which the digest of the state covers.</param>
-internal sealed record LocalClusterContent(string[] Replicas, string Parameters, string Settings, int FormatVersion)
+/// <param name="Silo">Null unless <see cref="FormatVersions.BacksUpLocalSilo"/>.</param>
+internal sealed record LocalClusterContent(
+    string[] Replicas,
+    string Parameters,
+    string Settings,
+    int FormatVersion,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)] LocalSilo? Silo = null
+)
 {
     public string[] ListNames() => [.. Replicas.Select(static (_, id) => $"replica-{id}")];
 
     /// <summary>Checks that a quorum of the replicas has signed a state.</summary>
+    /// <param name="isCertified">False to accept a restored state, which nobody has signed.</param>
     /// <exception cref="InvalidDataException">The description is malformed or too new, or the signatures are wrong.</exception>
-    public (ClusterId Cluster, CheckpointId Checkpoint) Verify(CertifiedState state)
+    public (ClusterId Cluster, CheckpointId Checkpoint) Verify(CertifiedState state, bool isCertified)
     {
         if (
             FormatVersions.FindUnsupported(new() { Cluster = new(1), FormatVersion = FormatVersion }) is { } unsupported
@@ -60,11 +71,13 @@ internal sealed record LocalClusterContent(string[] Replicas, string Parameters,
             Membership.FindProblem(keys) is not null
             || !Digest.TryParse(Parameters, out var parameters)
             || !Digest.TryParse(Settings, out var settings)
+            || Silo?.IsIntact() == false
         )
             throw Malformed();
         var membership = new Membership([.. keys], parameters);
         var checkpoint = state.Read(settings).Id;
-        state.Verify(membership, ListNames(), checkpoint);
+        if (isCertified)
+            state.Verify(membership, ListNames(), checkpoint);
         return (membership.Id, checkpoint);
 
         static InvalidDataException Malformed() => new("The description of the local cluster is malformed.");

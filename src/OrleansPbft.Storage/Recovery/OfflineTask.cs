@@ -24,6 +24,9 @@ internal sealed record OfflineTask(RecoverySources Sources, bool IsRecovery)
     /// <summary>The recovered state, in the format of a backup.</summary>
     public const string StateFile = "state.pbft";
 
+    /// <summary>The journal directory of a rehearsal.</summary>
+    public const string RehearsalFolder = "rehearsal";
+
     private const string ProgressFile = "progress";
 
     /// <summary>
@@ -46,6 +49,9 @@ internal sealed record OfflineTask(RecoverySources Sources, bool IsRecovery)
 
     /// <summary>True to read no data, and only report the program of the services that the executable selects.</summary>
     public bool OnlyIdentifies { get; init; }
+
+    /// <summary>If the task is to serve the <see cref="RehearsalFolder"/>, the address to listen at.</summary>
+    public string? RehearsalUrl { get; init; }
 
     public static OfflineTask Load(string directory) =>
         JsonSerializer.Deserialize(
@@ -95,6 +101,9 @@ internal sealed record OfflineResult(Dictionary<string, string> Program, string[
     /// <summary>After an import, the result of <see cref="KeyInheritance.Apply"/>.</summary>
     public EarlierKey[]? EarlierKeys { get; init; }
 
+    /// <summary>The address of a rehearsal, which keeps running after it has written its result.</summary>
+    public string? Endpoint { get; init; }
+
     /// <summary>Reads the answer; null if there is none.</summary>
     public static OfflineResult? Load(string directory)
     {
@@ -105,9 +114,8 @@ internal sealed record OfflineResult(Dictionary<string, string> Program, string[
     }
 
     public void Save(string directory) =>
-        File.WriteAllBytes(
-            Path.Combine(directory, "result.json"),
-            JsonSerializer.SerializeToUtf8Bytes(this, OfflineJson.Default.OfflineResult)
+        FileSync.ReplacePublic(Path.Combine(directory, "result.json"), file =>
+            JsonSerializer.Serialize(file, this, OfflineJson.Default.OfflineResult)
         );
 }
 

@@ -34,8 +34,15 @@ internal static class OutgoingWork
     /// <param name="grains">The recovered table of the grains.</param>
     /// <param name="lost">The result of <see cref="FindLost"/>; null if the recovery has lost no call.</param>
     /// <param name="until">The latest time at which the old cluster may have run.</param>
+    /// <param name="isHeld">True if the new cluster's outbox waits for its operator.</param>
     /// <returns>A summary for the operator.</returns>
-    public static List<string> Write(StateTable grains, JsonObject[]? lost, DateTimeOffset until, TextWriter file)
+    public static List<string> Write(
+        StateTable grains,
+        JsonObject[]? lost,
+        DateTimeOffset until,
+        TextWriter file,
+        bool isHeld = false
+    )
     {
         var store = new OrderedStore();
         Invariant.Require(store.Restore(grains), "the table of the grains is that of an ordered store");
@@ -44,7 +51,9 @@ internal static class OutgoingWork
         Add(
             Read(Requests).Select(static request => LineOf("waiting", TimeOf(request["sent"]), request)),
             "waiting requests of the outbox",
-            "A founder with the member's name runs each again, with the same id. Without that founder, or after its deadline, it ends as Expired."
+            isHeld
+                ? "Each runs again with the same id once you release the outbox. After its deadline, it ends as Expired."
+                : "A founder with the member's name runs each again, with the same id. Without that founder, or after its deadline, it ends as Expired."
         );
         if (lost is null)
             return report;
@@ -58,7 +67,7 @@ internal static class OutgoingWork
             "It runs at the start, perhaps for the second time. Requests that it sends get NEW ids."
         );
         report.Add(
-            $"{Heading} the events of lost calls, and the requests of calls that no source has. Compare with the other systems before you start the silos."
+            $"{Heading} the events of lost calls, and the requests of calls that no source has. Compare with the other systems before you {(isHeld ? "release the outbox" : "start the silos")}."
         );
         return report;
 

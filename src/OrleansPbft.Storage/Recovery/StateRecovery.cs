@@ -85,6 +85,21 @@ internal sealed class StateRecovery
             : next;
     }
 
+    /// <summary>Begins the first state of a new cluster, which has no sessions and a new ledger.</summary>
+    /// <remarks>
+    /// The old ledger may have grown beyond this state, so continuing from here could contradict the receipts that
+    /// clients already hold.
+    /// </remarks>
+    public static StateBuffer BeginNewCluster(StateSnapshot state)
+    {
+        var (ledger, configuration) = (ILedger.TableName, IConfigurationService.TableName);
+        var buffer = new StateBuffer(
+            state.Without(0, state.Header.IndexOf(ledger), state.Header.IndexOf(configuration))
+        );
+        new SessionTable(new() { Cluster = new(1) }).State.CommitTo(buffer.Tables[0]); // no option changes an empty one
+        return buffer;
+    }
+
     /// <summary>Restores the newest certified state, and replays the journals' later batches.</summary>
     /// <param name="createServices">
     /// Makes all services of an epoch. It is called only if there is something to execute.

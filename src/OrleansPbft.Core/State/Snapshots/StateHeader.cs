@@ -118,6 +118,9 @@ internal readonly record struct StateHeader(Instant Timestamp, ImmutableArray<St
         return true;
     }
 
+    /// <summary>Finds the number of a service's table; -1 if the state has none.</summary>
+    public int IndexOf(string name) => Tables.Select(static table => table.Name).ToList().IndexOf(name);
+
     /// <summary>Returns true when <paramref name="other"/> has tables of the same names, whatever is in them.</summary>
     public bool HasTablesOf(in StateHeader other) =>
         Tables.Select(static table => table.Name).SequenceEqual(other.Tables.Select(static table => table.Name));

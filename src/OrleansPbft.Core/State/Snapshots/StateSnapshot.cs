@@ -80,6 +80,16 @@ internal sealed class StateSnapshot(
             storage
         );
 
+    /// <summary>Like <see cref="Without"/>, but keeps only the first tables, so that the others do not exist.</summary>
+    public StateSnapshot Take(int tables) =>
+        new(
+            default,
+            new(header.Timestamp, header.Tables[..tables]),
+            [.. ranges.Where(range => range.Table < tables)],
+            rows,
+            storage
+        );
+
     /// <summary>
     /// Returns the state's tables, in the order of the header. Changes to them do not affect this snapshot.
     /// </summary>

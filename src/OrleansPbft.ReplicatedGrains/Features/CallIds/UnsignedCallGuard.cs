@@ -17,7 +17,10 @@ internal sealed class UnsignedCallGuard(RunningCall call, GrainCall request) : C
         var method = Call.Classes.FindMethod(Request);
         Call.Steps += CallDigest.StepsOf(Request);
         var complete = () => TryCompleteArguments(transaction, method!);
-        if (Ids.Find(_key) is not { } spent)
+        if (
+            (Ids.Find(_key) ?? Ids.FindOfAny(Call.Runner.Settings.PredecessorsOf(Context.Client), Request))
+            is not { } spent
+        )
         {
             if (Request.User is null && transaction.ClientInfo is { IsRelayed: true })
                 Ids.RequireUnused(Context.Client, Request, isSigned: true);

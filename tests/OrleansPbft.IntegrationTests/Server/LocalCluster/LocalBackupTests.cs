@@ -23,7 +23,7 @@ public sealed class LocalBackupTests : IDisposable
     public void Dispose() => _folder.Delete(recursive: true);
 
     [Fact]
-    public async Task The_backup_has_the_last_call_and_is_verified_and_exported_but_not_recovered()
+    public async Task The_backup_has_the_last_call_and_is_verified_exported_and_restored()
     {
         await using (var silo = await StartAsync())
         {
@@ -55,6 +55,19 @@ public sealed class LocalBackupTests : IDisposable
         await VerifyChangedAsync("alice", "alicf").Fails("is not a valid backup");
         await VerifyChangedAsync("\"replica-", "\"replicb-").Fails("is not that of a member");
         await VerifyChangedAsync("\"formatVersion\":2", "\"formatVersion\":9").Fails("Use a newer release");
+
+        var restored = await ConsoleRun
+            .OfAsync("cluster", "recover", "--backup", Backup, "--out", PathOf("restored"), "--json")
+            .Json();
+        await using (var silo = await StartAsync("restored"))
+        {
+            Assert.Equal(restored.GetProperty("cluster").GetString(), $"{silo.Cluster.Id}");
+            Assert.NotEqual(restored.GetProperty("from").GetString(), $"{silo.Cluster.Id}");
+            var told = await ClusterInfo.FetchAsync(new(silo.Address), Cancelled);
+            Assert.Equal(restored.GetProperty("from").GetString(), told.RecoveredFrom);
+            await ConsoleRun.OfAsync("get", "deed", "--endpoint", silo.Address).Says("alice");
+            await ConsoleRun.OfAsync("put", "deed", "bob", "--endpoint", silo.Address).Says();
+        }
 
         await RecoverAsync("--backup", Backup).Fails("It is the backup of a local cluster");
         await RecoverAsync("--journal", PathOf("data")).Fails("It belongs to a local cluster");
@@ -89,7 +102,7 @@ public sealed class LocalBackupTests : IDisposable
         Assert.Equal(HttpStatusCode.Forbidden, answer.StatusCode);
     }
 
-    private Task<TestSilo> StartAsync() =>
+    private Task<TestSilo> StartAsync(string directory = "data") =>
         TestSilo.StartWithAsync(silo =>
         {
             silo.Configuration["Pbft:Http:ApplicationToken"] = ApplicationToken;
@@ -97,7 +110,7 @@ public sealed class LocalBackupTests : IDisposable
             silo.AddPbftLocalCluster(options =>
             {
                 TestSilo.BePatient(options);
-                (options.JournalDirectory, options.Service) = (PathOf("data"), "KeyValueStore");
+                (options.JournalDirectory, options.Service) = (PathOf(directory), "KeyValueStore");
             });
             silo.AddPbftEndpoints(TestSilo.AnyPort);
         });
