@@ -29,6 +29,7 @@ internal sealed class ConsortiumExplorer(DashboardPage dashboard, ClusterInfo cl
         await CheckCallsForUsersAsync();
         await CheckReceiptsAsync();
         await CheckPagesAsync();
+        await CheckSupportAsync();
         await CheckHostileValuesAsync();
         await CheckConsoleAsync();
         await CheckSearchAsync();
@@ -111,6 +112,52 @@ internal sealed class ConsortiumExplorer(DashboardPage dashboard, ClusterInfo cl
         await Expect(Proposals.Locator("td:first-child")).ToHaveTextAsync(["user2@gallery"]);
     }
 
+    /// <summary>Begins on a history of 15 entries, of which the fourth is kim's approval.</summary>
+    private async Task CheckSupportAsync()
+    {
+        var approval = History.Filter(new() { HasText = "by kim@gallery" });
+        var id = await approval.Locator(".origin .mono").InnerTextAsync();
+        var (found, search) = (Page.Locator("#call-found"), Page.Locator("#history-found"));
+
+        await SubmitAsync(Page.GetByLabel("Call id", new() { Exact = true }), "never-used");
+        await Expect(found).ToContainTextAsync("Nothing is recorded under the call id never-used");
+        await SubmitAsync(Page.GetByLabel("Call id", new() { Exact = true }), id);
+        await Expect(found).ToContainTextAsync("Token/coin.ApproveMint");
+        await SubmitAsync(Page.GetByLabel("Caller, if"), "kim@gallery");
+        await Expect(found).ToContainTextAsync($"Done: the call id {id} of kim@gallery, says silo@gallery.");
+
+        await SubmitAsync(Page.GetByLabel("Entry with the call id"), id);
+        await Expect(History.First).ToContainTextAsync("by kim@gallery");
+        await DashboardPage.SaveWideAndNarrowAsync(Page, "explorer-support");
+        await Page.GetByLabel("Entry with the call id").ClearAsync();
+        await SubmitAsync(Page.GetByLabel("At or before"), "2020-01-05T17:30");
+        await Expect(search).ToContainTextAsync("keeps no entry at or before 2020-01-05 17:30:00");
+        await SubmitAsync(Page.GetByLabel("At or before"), "2999-01-05T17:30");
+        await Expect(search).ToContainTextAsync("Entry 15 is the newest");
+        await Button("Show the newest").ClickAsync();
+        await Expect(History).ToHaveCountAsync(10);
+
+        await OpenAsync("Account/bob@bank");
+        await History.Locator("summary").First.ClickAsync();
+        var entries = await History.CountAsync();
+        await using (await ChangeAnswersAsync("/history", static page =>
+            {
+                var arrived = page["entries"]![0]!.DeepClone();
+                arrived["number"] = (int)arrived["number"]! + 1;
+                page["entries"]!.AsArray().Insert(0, arrived);
+            }))
+        {
+            await Expect(History).ToHaveCountAsync(entries + 1);
+            await Expect(History.Nth(1).Locator("details[open]")).ToHaveCountAsync(1);
+        }
+
+        await OpenAsync("Token/coin");
+        await SubmitAsync(Page.GetByLabel("Grain key"), "coin ");
+        await Expect(Page.Locator("#grain-title")).ToContainTextAsync(@"coin\u{20}");
+        await Page.Locator("#grain-state").GetByRole(AriaRole.Link, new() { Name = "coin" }).ClickAsync();
+        await Expect(Page.Locator("#grain-state")).ToContainTextAsync("supply");
+    }
+
     private async Task CheckHostileValuesAsync()
     {
         await ProposeAsync(Markup, long.MaxValue);
@@ -127,6 +174,10 @@ internal sealed class ConsortiumExplorer(DashboardPage dashboard, ClusterInfo cl
         await Button("Create").ClickAsync();
         await Expect(History).ToContainTextAsync("zoë@gallery");
         await DashboardPage.SaveWideAndNarrowAsync(Page, "explorer-hostile");
+        await Page.GetByRole(AriaRole.Checkbox, new() { Name = "values" }).UncheckAsync();
+        await Button("Receipt of entry 1").ClickAsync(); // the entry has no events, so their tick asks for nothing
+        await Expect(Page.Locator("#receipt-note")).ToContainTextAsync("caller, method and time to");
+        await Button("Close").ClickAsync();
         await ExpectAfterReloadAsync($@"{Markup}\u{{202e}}", Page.Locator("#grain-state"));
 
         async Task ExpectAfterReloadAsync(string text, ILocator stored)
@@ -189,6 +240,21 @@ internal sealed class ConsortiumExplorer(DashboardPage dashboard, ClusterInfo cl
         await Expect(Page.Locator("#grain-keys")).ToHaveTextAsync("No grain matches.More keys");
         await Expect(from).ToHaveValueAsync("2999-01-05T00:00:00Z");
         await SubmitAsync(from, "2020-01-05 17:30");
+        await Expect(Keys).ToHaveCountAsync(1);
+
+        await Keys.ClickAsync();
+        var day = (await History.Last.Locator("time").GetAttributeAsync("datetime"))![..10];
+        await Page.GetByLabel("Compare OpenedAt").SelectOptionAsync("is");
+        var value = Page.GetByLabel("OpenedAt value");
+        await SubmitAsync(value, "2020-01-05");
+        await Expect(Keys).ToHaveCountAsync(0);
+        await SubmitAsync(value, "2027-02-30");
+        await Expect(value)
+            .ToHaveJSPropertyAsync(
+                "validationMessage",
+                "Write a date or a time, such as 2027-01-09 or 2027-01-09 17:30."
+            );
+        await SubmitAsync(value, day);
         await Expect(Keys).ToHaveCountAsync(1);
     }
 

@@ -80,6 +80,8 @@ public sealed class FaultTests(FaultySiloFixture fixture, BrowserFixture browser
         await using var page = await browser.OpenAsync(fixture.Silo.Address);
         await fixture.Silo.SettledStatusAsync();
         var primary = (await SomeBackupAsync() + 2) % 4;
+        await page.PutAsync("one", "face");
+        var earlier = await page.AnsweredSequenceAsync();
 
         await page.MakeAsync(primary, "equivocate");
         await Expect(page.NameOf(primary)).ToHaveTextAsync($"primary {primary}equivocate");
@@ -92,6 +94,15 @@ public sealed class FaultTests(FaultySiloFixture fixture, BrowserFixture browser
             .ToBeVisibleAsync();
         await page.KeepsArrowsInColumnsAsync();
         await Expect(page.Badge).ToHaveTextAsync(new System.Text.RegularExpressions.Regex("^!"));
+
+        // Beside a trace of the earlier view, a fault for "the primary" must still hit the current one.
+        var current = (await fixture.Silo.SendAsync(HttpMethod.Get, "/v1/status"))
+            .Body.GetProperty("primary")
+            .GetInt32();
+        await page.Page.EvaluateAsync("(id) => location.hash = id", $"n{earlier}");
+        await page.ShowsTraceAsync(earlier);
+        await Expect(page.NameOf(current)).ToHaveTextAsync($"primary {current}");
+        await Expect(page.NameOf(primary)).ToContainTextAsync($"replica {primary}");
     }
 
     /// <summary>

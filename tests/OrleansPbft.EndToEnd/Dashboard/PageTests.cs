@@ -142,6 +142,36 @@ public abstract class PageTests(SiloFixture fixture, BrowserFixture browser)
     }
 
     [Fact]
+    public async Task Joiners_are_escaped_only_where_they_hide_something()
+    {
+        await using var page = await Browser.OpenAsync(Silo.Address);
+        string[] spelt = ["\U0001F469\U0001F3FD\u200D\U0001F4BB", "\u0645\u06CC\u200C\u0631\u0648\u0645"];
+
+        var shown = await page.Page.EvaluateAsync<string[]>(
+            "async (keys) => keys.map((await import('./format.js')).visibleKey)",
+            (string[])[.. spelt, "ev\u200De", " a b "]
+        );
+
+        Assert.Equal([.. spelt, @"ev\u{200d}e", @"\u{20}a b\u{20}"], shown);
+    }
+
+    [Fact]
+    public async Task A_phone_has_room_for_a_value_and_offers_the_rest_of_a_clipped_one()
+    {
+        await using var page = await Browser.OpenAsync(Silo.Address);
+        await page.Page.SetViewportSizeAsync(320, 640);
+
+        await page.PutAsync("clipped", new('W', 150));
+
+        Assert.InRange((await page.Page.Locator("#kv-value").BoundingBoxAsync())!.Width, 150, 320);
+        await DashboardPage.SaveAsync(page.Page, "clipped.png");
+        await page.Answer.GetByText("Show all").ClickAsync();
+        Assert.True(
+            await page.Answer.Locator("strong").EvaluateAsync<bool>("(all) => all.scrollHeight <= all.clientHeight + 1")
+        );
+    }
+
+    [Fact]
     public async Task The_page_has_no_animations_if_the_user_prefers_reduced_motion()
     {
         await using var page = await Browser.OpenAsync(Silo.Address, new() { ReducedMotion = ReducedMotion.Reduce });

@@ -1,4 +1,5 @@
 using Microsoft.Playwright;
+using OrleansPbft.Admin;
 using OrleansPbft.Tests;
 using static Microsoft.Playwright.Assertions;
 using static OrleansPbft.EndToEnd.AccessTests;
@@ -54,6 +55,48 @@ public sealed class SmokeTests(SharedSilos silos, BrowserFixture browser)
     }
 
     [Fact]
+    public async Task The_form_reports_the_request_that_it_has_sent_and_cuts_no_input()
+    {
+        var silo = await silos.GetAsync();
+        await using var page = await browser.OpenAsync(silo.Address);
+        var key = page.Page.GetByLabel("Key", new() { Exact = true });
+        var value = page.Page.GetByLabel("Value", new() { Exact = true });
+        var release = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        await page.Page.RouteAsync("**/v1/kv/price", HoldAsync, new() { Times = 1 });
+
+        await key.FillAsync("price");
+        await PutAsync("100");
+        await PutAsync("999");
+        release.SetResult();
+        await Expect(page.Answer.Locator("strong")).ToHaveTextAsync("price = 100");
+        await Expect(page.Answer)
+            .ToContainTextAsync("Not sent, because that request was still waiting: Put price = 999");
+
+        await PutAsync(new('x', 70_000));
+        await Expect(page.Answer).ToContainTextAsync("The value is 70000 bytes long");
+        await key.PressAsync("Enter");
+        await Expect(page.Answer.Locator("strong")).ToHaveTextAsync("price = 100");
+
+        await page.Page.RouteAsync("**/v1/kv/price", static route => route.AbortAsync(), new() { Times = 1 });
+        await PutAsync("101");
+        await Expect(page.Answer)
+            .ToContainTextAsync("The outcome is unknown: the request may have run.Put price = 101");
+
+        async Task PutAsync(string text)
+        {
+            await value.ClearAsync();
+            await page.Page.Keyboard.InsertTextAsync(text); // like a paste, this obeys a limit of the field
+            await value.PressAsync("Enter");
+        }
+
+        async Task HoldAsync(IRoute route)
+        {
+            await release.Task;
+            await route.ContinueAsync();
+        }
+    }
+
+    [Fact]
     public async Task The_consoles_link_signs_in_one_tab_once()
     {
         var silo = await silos.GetAsync(TestHost.DefaultAccess);
@@ -72,6 +115,24 @@ public sealed class SmokeTests(SharedSilos silos, BrowserFixture browser)
         Assert.DoesNotContain("sign-in", page.Page.Url, StringComparison.Ordinal);
         await Expect(other.Page.Locator("#token-reason"))
             .ToHaveTextAsync("This link was already used, or has expired.");
+
+        // After a restart, the silo no longer knows the tab's session. The user has made no mistake, and pastes a new link.
+        var fresh = await page.Page.EvaluateAsync<string>(
+            $$"""
+            async () => {
+              const { link } = await (await import('./api.js')).change('POST', '{{DashboardLink.Path}}');
+              sessionStorage.setItem('pbft.token', 'of-an-earlier-start');
+              return new URL(link, location).href;
+            }
+            """
+        );
+        await page.Page.ReloadAsync();
+        await Expect(page.Page.GetByText("Your session has ended")).ToBeVisibleAsync();
+        await Expect(page.Page.Locator("#token-reason")).ToBeEmptyAsync();
+        await DashboardPage.SaveWideAndNarrowAsync(page.Page, "sign-in");
+        await page.Page.GetByLabel("Link or token").FillAsync(fresh);
+        await page.Page.GetByLabel("Link or token").PressAsync("Enter");
+        await page.WaitUntilLiveAsync();
     }
 
     [Fact]
@@ -80,7 +141,7 @@ public sealed class SmokeTests(SharedSilos silos, BrowserFixture browser)
     {
         var silo = await silos.GetAsync(Elsewhere, $"Pbft__Http__Token={Token}");
         await using var page = await browser.OpenAsync(silo.AddressFromElsewhere, isLive: false);
-        var token = page.Page.GetByLabel("Token", new() { Exact = true });
+        var token = page.Page.GetByLabel("Link or token");
 
         await token.FillAsync("not the silo’s token");
         await token.PressAsync("Enter");

@@ -45,7 +45,7 @@ public abstract class TruthTests(SiloFixture fixture, BrowserFixture browser)
         await dashboard.Page.RouteAsync("**/Issue?*", LoseAnswerAsync, new() { Times = 1 });
 
         await button.ClickAsync();
-        await Expect(form).ToContainTextAsync("The silo does not answer.");
+        await Expect(form).ToContainTextAsync("The silo does not answer. The outcome is unknown");
         await button.ClickAsync();
 
         await Expect(form.Locator("output")).ToContainTextAsync("Turbine blade");
@@ -55,6 +55,29 @@ public abstract class TruthTests(SiloFixture fixture, BrowserFixture browser)
             await route.FetchAsync();
             await route.AbortAsync();
         }
+    }
+
+    [Fact]
+    public async Task A_form_appears_after_an_outage_and_its_answer_names_the_call_that_was_sent()
+    {
+        await using var dashboard = await browser.OpenAsync(fixture.Silo.Address);
+        var page = dashboard.Page;
+        await page.RouteAsync("**/methods?*", static route => route.AbortAsync());
+        await page.GotoAsync($"{fixture.Silo.Address}#grains/Certificate/outage");
+        await Expect(page.Locator("#grain-methods")).ToContainTextAsync("The silo does not answer.");
+        await page.UnrouteAllAsync();
+        var (form, button) = await FillCertificateAsync(page);
+
+        await button.ClickAsync();
+        await form.GetByLabel("part").FillAsync("Rudder");
+
+        await Expect(form).ToContainTextAsync("It runs only once");
+        await Expect(form).ToContainTextAsync("For Issue(\"part\":\"Turbine blade\"");
+        await Button(page, "New call").HoverAsync(); // as if it had moved under the pointer
+        await page.Mouse.DownAsync(new() { ClickCount = 2 });
+        await page.Mouse.UpAsync(new() { ClickCount = 2 });
+        await DashboardPage.SaveAsync(page, "other-call.png");
+        await Expect(form).ToContainTextAsync("It runs only once");
     }
 
     [Fact]

@@ -17,5 +17,13 @@ export function complain(text, detail) {
 
 function answer(text, detail, problem) {
   setAttribute(byId('answer'), 'data-problem', problem);
-  replace(byId('answer'), el('strong', {}, showText(text, shownChars)), detail ? el('span', { class: 'faint' }, detail) : null);
+  const showAll = () => {
+    replace(result, showText(text, Infinity));
+    result.classList.add('whole');
+    more.remove();
+  };
+  const result = el('strong', { onclick: (event) => event.target.closest('button') && showAll() }, showText(text, shownChars));
+  const more = el('button', { type: 'button', class: 'link', onclick: showAll }, 'Show all');
+  replace(byId('answer'), result, detail ? el('span', { class: 'faint' }, detail) : null);
+  if (result.scrollHeight > result.clientHeight + 1) result.after(more); // the style shows only three lines
 }

@@ -21,6 +21,10 @@ export function setToken(token) {
   sessionStorage.setItem(tokenKey, token);
 }
 
+export function forgetToken() {
+  sessionStorage.removeItem(tokenKey);
+}
+
 /** Exchanges the single-use code of a link for a token. Throws an ApiError if the silo refuses the code. */
 export async function signIn(code) {
   const response = await send('/v1/dashboard/sessions', { method: 'POST', headers: {} }, code);
@@ -49,7 +53,10 @@ export function read(path, user) {
 
 /** Fetches a response as plain text. With a body, the request is a POST. */
 export async function readText(path, body, user) {
-  const response = await send(path, requestOf(body === undefined ? 'GET' : 'POST', body, user));
+  return textOf(await send(path, requestOf(body === undefined ? 'GET' : 'POST', body, user)));
+}
+
+function textOf(response) {
   return response.text().catch(() => {
     throw new ApiError(0, 'unreachable', 'The silo does not answer.');
   });
@@ -69,8 +76,15 @@ export async function readIfAny(path) {
  * Sends a PUT, POST or DELETE, and returns the parsed response. The body is an object, or JSON as text. A grain call
  * with a callId runs at most once, however often it is sent.
  */
-export function change(method, path, body, user, callId) {
-  return exchange(method, path, body, user, callId);
+export async function change(method, path, body, user, callId) {
+  try {
+    return await exchange(method, path, body, user, callId);
+  } catch (error) {
+    // Only the silo's own refusal says that nothing has run. A browser does not tell whether it has sent a request.
+    const isUnanswered = error instanceof ApiError && (error.status < 400 || (error.status >= 500 && error.code === 'no-answer'));
+    if (isUnanswered) error.message += ' The outcome is unknown: the request may have run.';
+    throw error;
+  }
 }
 
 /**
@@ -115,8 +129,9 @@ function requestOf(method, body, user, callId) {
 
 async function exchange(method, path, body, user, callId) {
   const response = await send(path, requestOf(method, body, user, callId));
+  const text = await textOf(response);
   try {
-    return JSON.parse(await response.text(), keepLargeIntegers);
+    return JSON.parse(text, keepLargeIntegers);
   } catch {
     throw new ApiError(response.status, 'no-json', `The silo's answer to ${path} is not JSON.`);
   }
@@ -136,5 +151,5 @@ async function send(path, request, token = sessionStorage.getItem(tokenKey)) {
 
   if (response.ok) return response;
   const problem = await response.json().catch(() => null);
-  throw new ApiError(response.status, problem?.code ?? 'failure', problem?.detail ?? `The silo answers ${response.status} to ${request.method ?? 'GET'} ${path}.`, problem?.mayHaveExecuted);
+  throw new ApiError(response.status, problem?.code ?? 'no-answer', problem?.detail ?? `The silo answers ${response.status} to ${request.method ?? 'GET'} ${path}.`, problem?.mayHaveExecuted);
 }

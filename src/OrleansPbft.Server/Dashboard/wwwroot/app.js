@@ -9,6 +9,7 @@ import { byId, setAttribute, setText, show } from './dom.js';
 import { EventLog } from './events.js';
 import { Explorer } from './explorer.js';
 import { HealthView } from './health.js';
+import { guardInputs } from './inputs.js';
 import { LedgerPanel } from './ledger.js';
 import { follow } from './live.js';
 import { MembersPanel } from './members.js';
@@ -118,7 +119,7 @@ function showState(state) {
     polling: ['every 2 s', 'This silo already has the most event streams that Pbft:Http:MaxEventStreams allows. The page asks it every 2 s instead.'],
     off: ['every 2 s', 'This silo records nothing (Pbft:Telemetry:Recorder is false), so there are no diagrams and no rates.'],
     lost: ['reconnecting', 'The silo does not answer. Reconnecting. You see its last known state.'],
-    locked: ['no access', 'You are not signed in. Open the link that “pbft status dashboard” prints, or reload the page to enter a token.'],
+    locked: ['no access', 'You are not signed in. Reload the page to enter a link or a token.'],
     forbidden: ['no access', 'This silo shows its dashboard only on its own machine. To see it from elsewhere, set Pbft:Http:Token there.'],
   }[state];
   setAttribute(document.body, 'data-connection', state);
@@ -147,6 +148,7 @@ function setUpHeader() {
 }
 
 setUpHeader();
+guardInputs();
 const code = signInCode();
 if (code !== undefined) history.replaceState(null, '', location.pathname);
 addEventListener('hashchange', () => {
@@ -167,6 +169,9 @@ follow({
     if (notStreamed.has(event.kind)) traces.refreshSoon();
   },
   trace: (item) => traces.add(item),
-  askForToken: (reason) => ask(byId('token-dialog'), reason),
+  askForToken: (reason, hasEnded) => {
+    show(byId('token-ended'), hasEnded);
+    return ask(byId('token-dialog'), reason);
+  },
 }, code);
 setInterval(() => ignoreSilence(() => health.refresh()), healthMs);

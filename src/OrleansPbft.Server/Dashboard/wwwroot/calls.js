@@ -1,11 +1,11 @@
 // The recent grain calls, the calls that the replicas did not compute alike, and the quarantines.
 
-import { read } from './api.js';
+import { grainPath, read } from './api.js';
 import { byId, el, replace, setText, tableOf } from './dom.js';
-import { count, list, shortDigest, time } from './format.js';
+import { count, list, shortDigest, time, visibleKey } from './format.js';
 import { Pages } from './pages.js';
 import { linkToGrain, linkToTrace } from './routes.js';
-import { showText } from './values.js';
+import { showText, showValue } from './values.js';
 
 const shownOperations = 50;
 const problemTexts = {
@@ -16,13 +16,30 @@ const problemTexts = {
 };
 
 export class CallsView {
-  #recent = new Pages(byId('grain-calls'));
+  #recent = new Pages(byId('grain-calls'), 'Older calls');
+  #found = new Pages(byId('call-found'));
   #ofTrace = new Pages(byId('trace-calls'));
   #problems = ''; // the listed problems, as JSON
 
   constructor() {
-    this.#recent.open(async () => (await read('/v1/grains/calls')).slice(0, shownOperations), ([operations]) =>
-      showCalls(operations) ?? el('p', { class: 'note' }, 'This silo has tried no call yet.'));
+    byId('calls-reads').addEventListener('change', () => this.#listRecent());
+    byId('call-search').addEventListener('submit', (event) => {
+      event.preventDefault(); // the Content Security Policy forbids submitting forms
+      const { callId, caller } = Object.fromEntries(new FormData(event.target));
+      this.#found.open(() => findCall(callId, caller), ([found]) => showFound(callId, caller, found), 'Searching…');
+    });
+    this.#listRecent();
+  }
+
+  #listRecent() {
+    const hasReads = byId('calls-reads').checked;
+    this.#recent.open(
+      async (skipped = 0) => {
+        const all = (await read('/v1/grains/calls')).filter(({ isReadOnly }) => hasReads || !isReadOnly);
+        const end = skipped + shownOperations;
+        return { operations: all.slice(0, end), next: all.length > end ? end : null };
+      },
+      (pages) => showCalls(pages.at(-1).operations) ?? el('p', { class: 'note' }, `This silo has tried no ${hasReads ? 'call' : 'write'} yet.`));
   }
 
   refresh() {
@@ -62,6 +79,28 @@ function describeQuarantines(replicas) {
       until ? `It ends at ${time(until)}.` : 'That call still hangs.'}`,
   })));
   return [...Map.groupBy(reports, ({ text }) => text)].map(([text, same]) => `In quarantine at replica ${list(same.map(({ id }) => id))}: ${text}`);
+}
+
+/** The outcomes last as long as the ids. Only a recent call also shows its grains, and the name of a server's user. */
+async function findCall(id, caller) {
+  const [outcomes, recent] = await Promise.all([read(grainPath(['outcomes'], { id, caller: caller || undefined })), read('/v1/grains/calls')]);
+  return { outcomes, operations: recent.filter(({ callId }) => callId === id) };
+}
+
+function showFound(id, caller, { outcomes, operations }) {
+  const call = ['the call id ', el('span', { class: 'mono' }, showText(visibleKey(id)))];
+  if (outcomes.length + operations.length === 0) {
+    return el('p', { class: 'note' }, 'Nothing is recorded under ', ...call, ' for the silo’s key, the named keys', caller ? ` or ${visibleKey(caller)}` : ' or the recent calls',
+      '. That proves nothing: the call may still run, or its id may have expired. The history of its grain can have it for longer.',
+      caller ? null : ' If a server has called for a user, give that user’s name.');
+  }
+
+  return el('div', {},
+    ...outcomes.map(({ client, user, outcome: { status, result, reason } }) => el('div', {},
+      el('strong', { class: status === 'Done' ? null : 'failure' }, status === 'Done' ? 'Done' : 'Failed, and changed nothing'), ': ', ...call, ' of ',
+      ...(user ? [showText(user), ', says '] : []), showCaller({ caller: client }), '. ',
+      ...(reason ? [showText(reason)] : result === undefined || result === null ? [] : ['It has returned ', showValue(result)]))),
+    operations.length > 0 ? el('div', { class: 'scroll calls' }, showCalls(operations)) : null);
 }
 
 function showCalls(operations) {

@@ -61,7 +61,7 @@ export class Explorer {
     if (!isChosen) return;
     replace(byId('grain-title'), el('span', { class: 'faint' }, `${type.name} / `), linkToGrain(type.name, key, key));
     for (const panel of [this.#state, this.#history, this.#methods]) panel.open(type, key);
-    this.#visible.push(this.#state, this.#history);
+    this.#visible.push(this.#state, this.#history, this.#methods);
     byId('grain-title').scrollIntoView({ block: 'nearest' });
   }
 

@@ -66,7 +66,21 @@ export function plural(number, noun) {
   return `${count(number)} ${noun}${number === 1 ? '' : 's'}`;
 }
 
+/** Scripts in whose words a joiner or a non-joiner is part of the spelling. */
+const joining = ['Arab', 'Syrc', 'Deva', 'Beng', 'Guru', 'Gujr', 'Orya', 'Taml', 'Telu', 'Knda', 'Mlym', 'Sinh'].map((script) => `\\p{scx=${script}}`).join('');
+const spelt = String.raw`(?<=[\p{ExtPict}\p{EMod}\ufe0f])\u200d(?=\p{ExtPict})|(?<=[${joining}])[\u200c\u200d](?=[${joining}])`;
+const invisible = new RegExp(String.raw`(?!${spelt})[\p{Cc}\p{Cf}]`, 'gu');
+
 /** Escapes the characters of an untrusted text that are invisible, or that change the direction of its neighbours. */
 export function visible(text) {
-  return text === '' ? '""' : text.replace(/[\p{Cc}\p{Cf}]/gu, (character) => `\\u{${character.codePointAt(0).toString(16)}}`);
+  return text === '' ? '""' : text.replace(invisible, escapeAll);
+}
+
+/** Also escapes the spaces at both ends, which make it another key. */
+export function visibleKey(key) {
+  return visible(key).replace(/^\s+|(?<!\s)\s+$/gu, escapeAll);
+}
+
+function escapeAll(text) {
+  return Array.from(text, (character) => `\\u{${character.codePointAt(0).toString(16)}}`).join('');
 }

@@ -2,7 +2,8 @@
 
 import { ApiError, grainPath, read, readText } from './api.js';
 import { byId, el, replace, setText, show } from './dom.js';
-import { list, shortDigest, time, visible } from './format.js';
+import { list, shortDigest, time, visible, visibleKey } from './format.js';
+import { findEntry } from './history-search.js';
 import { Pages } from './pages.js';
 import { callReceiptNote, offerOnClick, receiptButton } from './receipt.js';
 import { linkToGrain } from './routes.js';
@@ -22,23 +23,71 @@ const noteTexts = {
 export class HistoryPanel {
   #pages = new Pages(byId('grain-history'), 'Older entries');
   #context;
+  #read = null; // fetches a page of the open grain's history
+  #search = null; // the latest search; the results of earlier ones are ignored
+  #found = null; // the number of the entry with which the list begins; null for the newest
   #sets = []; // the names of the grain's sets, whose elements have no values
 
   /** context() returns { user, clusterId, hasLedger }. */
   constructor(context) {
     this.#context = context;
+    byId('history-search').addEventListener('submit', (event) => {
+      event.preventDefault(); // the Content Security Policy forbids submitting forms
+      this.#goTo(Object.fromEntries(new FormData(event.target)));
+    });
   }
 
   open(type, key) {
     this.#sets = type.collections.filter(({ isDictionary, parts }) => !isDictionary && parts.length > 0).map(({ name }) => name);
     setText(byId('history-problem'), '');
     show(byId('proof-parts'), type.keepsHistory && this.#context().hasLedger);
-    if (type.keepsHistory) this.#pages.open((after) => read(grainPath([type.name, 'history'], { key, after, limit: pageSize })), (pages) => this.#draw(pages));
+    show(byId('history-search'), type.keepsHistory);
+    this.#read = (query) => read(grainPath([type.name, 'history'], { key, ...query }));
+    this.#search = null;
+    setText(byId('history-found'), '');
+    if (type.keepsHistory) this.#list(null);
     else this.#pages.close(`${type.name} keeps no history. To see who changes its grains, give its class `, el('code', {}, '[KeepHistory]'), '.');
   }
 
   refresh() {
     return this.#pages.refresh();
+  }
+
+  #list(found) {
+    this.#found = found;
+    return this.#pages.open((after) => (after === undefined ? this.#readFirstPage() : this.#read({ after, limit: pageSize })), (pages) => this.#draw(pages));
+  }
+
+  /** The page grows as far as needed, so that new entries do not push out one whose details are open. */
+  async #readFirstPage() {
+    const oldestOpen = Math.min(...Array.from(byId('grain-history').querySelectorAll('details[open]'), ({ dataset }) => parseInt(dataset.id, 10)));
+    const [read, page] = [this.#read, await this.#read({ after: this.#found === null ? undefined : this.#found + 1, limit: pageSize })];
+    while (page.next > oldestOpen) {
+      const older = await read({ after: page.next, limit: Math.min(page.next - oldestOpen, 100) });
+      Object.assign(page, { entries: [...page.entries, ...older.entries], next: older.next });
+    }
+
+    return page;
+  }
+
+  /** Begins the list with the entry that a search finds. An empty search leads back to the newest. */
+  async #goTo(search) {
+    const result = byId('history-found');
+    const sought = [search.callId && `with the call id ${visibleKey(search.callId)}`, search.until && `at or before ${time(search.until)}`].filter(Boolean).join(' ');
+    const isWanted = () => search === this.#search;
+    this.#search = search;
+    setText(result, sought && 'Searching…');
+    try {
+      const found = sought ? await findEntry(this.#read, search, isWanted) : null;
+      if (!isWanted()) return;
+      const back = el('button', { type: 'button', class: 'link', onclick: () => this.#goTo({}) }, 'Show the newest');
+      if (found !== null) replace(result, `Entry ${found} is the newest ${sought}. `, back);
+      else if (sought) setText(result, `This history keeps no entry ${sought}. A call that fails leaves none, so try “Find a call” below.`);
+      await this.#list(found);
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+      if (isWanted()) setText(result, `The search has failed. ${error.message}`);
+    }
   }
 
   #draw(pages) {
@@ -61,7 +110,7 @@ export class HistoryPanel {
     const changes = (entry.changes ?? [])
       .map((change) => (change.kind === 'Set' && this.#sets.includes(change.name) ? { ...change, kind: 'Added' } : change))
       .flatMap((change) => showChange(change, notes.length > 0 ? new Map() : known));
-    return el('li', {},
+    return el('li', { 'aria-current': entry.number === this.#found && 'true' },
       el('p', { class: 'entry-head' },
         el('span', { class: 'entry-number' }, String(entry.number)),
         el('strong', {}, [entry.method, ...(entry.reentrantMethods ?? [])].join(', ')),
@@ -70,14 +119,15 @@ export class HistoryPanel {
       showOrigin(entry),
       ...notes.map(note),
       changes.length > 0 ? el('dl', { class: 'members changed' }, ...changes) : null,
-      ...(entry.events ?? []).map((event) => el('details', {}, el('summary', {}, 'Published ', showText(event.name)), showValue(event.data ?? null))));
+      ...(entry.events ?? []).map((event, i) => el('details', { 'data-id': `${entry.number}.${i}` }, el('summary', {}, 'Published ', showText(event.name)), showValue(event.data ?? null))));
   }
 
   /** The replicas prove an entry only to a caller who may read it. */
-  async #prove({ grain, key }, { number, cluster, sequence, operation }) {
+  async #prove({ grain, key }, { number, cluster, sequence, operation, events }) {
     const { user, clusterId } = this.#context();
     try {
-      const parts = { values: byId('prove-values').checked, events: byId('prove-events').checked };
+      // A class without events may let nobody read them.
+      const parts = { values: byId('prove-values').checked, events: byId('prove-events').checked && events?.length > 0 };
       const text = await readText(grainPath([grain, 'history', 'proof']), { key, number, ...parts }, user);
       const shown = ['caller', 'method', 'time', ...Object.keys(parts).filter((part) => parts[part])];
       return { text, name: `${grain}-${number}`, title: `The receipt of entry ${number} of ${grain}/${visible(key)}`, note: `It shows the entry’s ${list(shown)} to whoever gets it.` };

@@ -1,7 +1,8 @@
 // Follows the silo's server-sent events, and reconnects. Asks the user for the operator's token if the silo requires
 // it.
 
-import { ApiError, openEvents, read, readIfAny, setToken, signIn } from './api.js';
+import { ApiError, forgetToken, openEvents, read, readIfAny, setToken, signIn } from './api.js';
+import { signInCode } from './routes.js';
 
 const retryFirstMs = 500;
 const retryMaxMs = 5000;
@@ -19,25 +20,21 @@ const silenceMs = 5000;
   *  'locked' (the silo requires its token) or 'forbidden' (the silo is open only to its own machine).
   *  on.status, on.live, on.protocol and on.trace get documents.
   *  on.begin is called for each new connection, before its first document. Nothing waits for it.
-  *  on.askForToken(reason) returns what the user enters, or null.
+  *  on.askForToken(reason, hasEnded) returns the link or the token that the user enters, or null.
   *  code is the single-use code of the link that has opened the page, if any. */
 export async function follow(on, code) {
-  let refusal = null;
-  try {
-    if (code !== undefined) await signIn(code);
-  } catch (error) {
-    if (!(error instanceof ApiError)) throw error;
-    refusal = error.message; // shown only if this tab has not signed in before
-  }
-
+  let refusal = await redeem(code); // shown only if this tab has not signed in before
+  let isUntried = false; // true from the input of a token until the silo accepts it
   let retryMs = retryFirstMs;
   for (;;) {
     try {
       if (await listen(on)) {
+        [refusal, isUntried] = [null, false];
         retryMs = retryFirstMs;
         await pause(retryFirstMs / 2); // the stream worked until now, so reconnect quickly
       } else {
         await poll(on);
+        [refusal, isUntried] = [null, false];
         await pause(pollMs);
       }
     } catch (error) {
@@ -45,15 +42,28 @@ export async function follow(on, code) {
       const isLocked = error.status === 401 || error.code === 'operator-only';
       on.state(isLocked ? 'locked' : error.status === 403 ? 'forbidden' : 'lost');
       if (isLocked) {
-        const token = await on.askForToken(refusal ?? (error.code === 'token-required' ? null : error.message));
-        refusal = null;
-        if (token === null) return;
-        setToken(token);
+        forgetToken();
+        const entered = await on.askForToken(refusal ?? (isUntried ? error.message : null), !isUntried && error.code === 'token-wrong');
+        if (entered === null) return;
+        const linked = signInCode(entered);
+        [refusal, isUntried] = [await redeem(linked), linked === undefined];
+        if (isUntried) setToken(entered);
       } else {
         await pause(retryMs);
         retryMs = Math.min(retryMs * 2, retryMaxMs);
       }
     }
+  }
+}
+
+/** Signs in with the code of a link, if there is one. Returns why the silo has refused it, or else null. */
+async function redeem(code) {
+  try {
+    if (code !== undefined) await signIn(code);
+    return null;
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
+    return error.message;
   }
 }
 

@@ -25,8 +25,17 @@ export class MethodsPanel {
   open(type, key) {
     this.#forms.clear();
     this.#caller.refresh();
-    this.#openMethods = () => this.#methods.open(() => read(grainPath([type.name, 'methods']), this.user), ([methods]) => this.#showMethods(type, key, methods));
+    this.#openMethods = () => this.#methods.open(
+      () => read(grainPath([type.name, 'methods']), this.user),
+      ([methods]) => this.#showMethods(type, key, methods),
+      'Asking the replicas which methods you may call…');
     this.#openMethods();
+  }
+
+  /** Repeats only the reads that have failed, as in an outage. */
+  refresh() {
+    this.#caller.retry();
+    this.#methods.retry();
   }
 
   /** Neither the methods nor the answers of one user stay under the name of another. */
@@ -81,13 +90,24 @@ export class MethodsPanel {
       replace(answer);
       button.focus();
     };
+    // The arguments are sent as they were typed, because JSON.parse would round large numbers.
+    const readArguments = () => method.parameters.flatMap((parameter, i) =>
+      (parameter.isOptional && inputs[i].value === '' ? [] : [`"${parameter.name}":${toJson(inputs[i].value, parameter.type, examples[i])}`]));
+    // Once the fields differ from the call that was sent, its answer names that call.
+    let sent = '';
+    const subject = el('p', { class: 'note' });
+    const oninput = () => {
+      subject.remove();
+      if (!answer.hasChildNodes() || readArguments().join(', ') === sent) return;
+      replace(subject, showText(`For ${method.name}(${sent}).`), ' What the form now shows was not sent.');
+      answer.append(subject);
+    };
     const onsubmit = async (event) => {
       event.preventDefault(); // the Content Security Policy forbids submitting forms
       if (button.ariaBusy) return;
       const { user } = this;
-      // The arguments are sent as they were typed, because JSON.parse would round large numbers.
-      const args = method.parameters.flatMap((parameter, i) =>
-        (parameter.isOptional && inputs[i].value === '' ? [] : [`"${parameter.name}":${toJson(inputs[i].value, parameter.type, examples[i])}`]));
+      const args = readArguments();
+      sent = args.join(', ');
       const intention = JSON.stringify([args, user]);
       const isRepeated = write?.intention === intention;
       if (!method.isReadOnly && !isRepeated) write = { intention, id: newCallId() };
@@ -112,9 +132,10 @@ export class MethodsPanel {
           el('button', { type: 'button', class: 'link', onclick: renew }, 'New call')));
       }
 
+      oninput();
       this.#onCalled();
     };
-    return el('form', { 'aria-label': method.name, autocomplete: 'off', onsubmit },
+    return el('form', { 'aria-label': method.name, autocomplete: 'off', onsubmit, oninput },
       ...method.parameters.map(({ name, type, isOptional }, i) => el('label', {}, el('span', {}, name, el('small', {}, ` ${type}${isOptional ? ', optional' : ''}`)), inputs[i])),
       button, answer);
   }

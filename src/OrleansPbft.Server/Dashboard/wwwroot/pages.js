@@ -10,6 +10,7 @@ export class Pages {
   #source = null;
   #count = 1; // how many pages the user wants to see
   #shown = null; // those pages, as JSON
+  #hasFailed = false;
   #asking = 0; // numbers the refreshes, so that only the latest is shown
 
   /** Appends itself to an element. moreText labels the button for the next page. */
@@ -22,9 +23,9 @@ export class Pages {
     parent.append(this.#problem, this.#content, this.#more);
   }
 
-  /** read(after) fetches a page, whose member "next" leads to the following page. draw(pages) returns a node. */
-  open(read, draw) {
-    this.close();
+  /** read(after) fetches a page, whose member "next" leads to the following page. draw(pages) returns a node. A note may show until then. */
+  open(read, draw, ...note) {
+    this.close(...note);
     this.#source = { read, draw };
     return this.refresh();
   }
@@ -34,13 +35,20 @@ export class Pages {
     this.#asking++;
     this.#source = this.#shown = null;
     this.#count = 1;
+    this.#hasFailed = false;
     replace(this.#content, note.length > 0 ? el('p', { class: 'note' }, ...note) : null);
     setText(this.#problem, '');
     show(this.#more, false);
   }
 
+  /** Reads again if the last read has failed, for a part that is not polled. */
+  retry() {
+    if (this.#hasFailed) this.refresh();
+  }
+
   async refresh() {
     if (this.#source === null) return;
+    this.#hasFailed = false;
     const { read, draw } = this.#source;
     const asked = ++this.#asking;
     try {
@@ -51,11 +59,16 @@ export class Pages {
       const json = JSON.stringify(pages);
       if (json === this.#shown) return; // drawing again would lose the focus and selected text
       this.#shown = json;
+      const opened = Array.from(this.#content.querySelectorAll('details[data-id][open]'), ({ dataset }) => dataset.id);
       replace(this.#content, draw(pages));
+      for (const details of this.#content.querySelectorAll('details[data-id]')) details.open = opened.includes(details.dataset.id);
       show(this.#more, hasNext(pages));
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      if (asked === this.#asking && error.status !== 0) setText(this.#problem, error.message); // the banner reports silence
+      if (asked !== this.#asking) return;
+      this.#hasFailed = true;
+      if (this.#shown === null) replace(this.#content); // the note of open()
+      if (error.status !== 0 || this.#shown === null) setText(this.#problem, error.message); // otherwise the banner reports silence
     }
   }
 }

@@ -5,6 +5,7 @@ import { complain, say } from './answer.js';
 import { ApiError, change, read } from './api.js';
 import { ask } from './dialog.js';
 import { byId, el, replace, setAttribute, setText } from './dom.js';
+import { nameOfLane } from './sequence-layout.js';
 
 /** What a replica does with each fault. A fault that is missing here is listed without a description. */
 const descriptions = {
@@ -26,6 +27,8 @@ export class ReplicaNames {
   #buttons = [];
   #faults = new Map();
   #members = new Map();
+  #primary = null; // that of now, which the shown trace may not have had
+  #isTight = false;
   #opened = null; // the replica whose menu was opened last
 
   /** Puts a button over the name of each replica in a diagram. The buttons stay when the diagram is drawn again, and so does the focus. */
@@ -37,20 +40,16 @@ export class ReplicaNames {
       replace(byId('replica-names'), ...this.#buttons);
     }
 
-    for (const lane of lanes) {
-      const button = this.#buttons[lane.id];
-      button.style.top = `${lane.y * layout.scale}px`;
-      setText(button.firstChild, lane.name);
-      setAttribute(button, 'data-primary', lane.isPrimary ? '' : null);
-    }
-
+    for (const lane of lanes) this.#buttons[lane.id].style.top = `${lane.y * layout.scale}px`;
+    this.#isTight = layout.isTight;
     setAttribute(byId('replica-names'), 'data-tight', layout.isTight ? '' : null);
     setAttribute(byId('replica-names'), 'data-narrow', layout.isNarrow ? '' : null);
     this.#showRemarks();
   }
 
-  /** Takes a new cluster status, and shows which replicas have injected faults. */
+  /** Takes a new cluster status, and shows the primary, and which replicas have injected faults. */
   update(status) {
+    this.#primary = status.primary;
     this.#faults = new Map(status.replicas.map((replica) => [replica.id, replica.fault]));
     this.#showRemarks();
   }
@@ -65,6 +64,8 @@ export class ReplicaNames {
   #showRemarks() {
     this.#buttons.forEach((button, id) => {
       const [fault, member] = [this.#faults.get(id), this.#members.get(id)];
+      setText(button.firstChild, nameOfLane(id, id === this.#primary, this.#isTight));
+      setAttribute(button, 'data-primary', id === this.#primary ? '' : null);
       setText(button.lastChild, fault ?? member ?? '');
       setAttribute(button.lastChild, 'class', fault ? 'fault' : 'member');
       setAttribute(button, 'title', member ?? null);

@@ -1,15 +1,16 @@
 // The addresses of the page's views. They are fragments, so they are never sent to the silo.
 
 import { el } from './dom.js';
-import { visible } from './format.js';
+import { visible, visibleKey } from './format.js';
 
 /** The address of a grain type, or of one grain: #grains/Account/alice. */
 export function addressOf(...typeAndKey) {
   return ['#grains', ...typeAndKey.map((part) => encodeURIComponent(part.toWellFormed()).replaceAll('%40', '@'))].join('/');
 }
 
-export function linkToGrain(type, key, text = `${type}/${key}`) {
-  return el('a', { href: addressOf(type, key) }, el('bdi', {}, visible(text)));
+/** Without a text, the link names the type and the key. */
+export function linkToGrain(type, key, text) {
+  return el('a', { href: addressOf(type, key) }, el('bdi', {}, text === undefined ? `${visible(type)}/${visibleKey(key)}` : visibleKey(text)));
 }
 
 export function linkToTrace(sequence, text = `n ${sequence}`) {
@@ -24,8 +25,8 @@ export function currentRoute() {
 }
 
 /** The code of a link that signs in, as in #sign-in=CODE; undefined if the address has none. */
-export function signInCode() {
-  return /^#sign-in=(.+)/.exec(location.hash)?.[1];
+export function signInCode(address = location.hash) {
+  return /#sign-in=(.+)/.exec(address)?.[1];
 }
 
 /** Unlike decodeURIComponent, this accepts a percent sign that somebody has typed. */

@@ -56,7 +56,7 @@ export function layOut(trace, { width: panel, scale, zoom, isRealTime }) {
   };
 }
 
-function nameOfLane(id, isPrimary, isTight) {
+export function nameOfLane(id, isPrimary, isTight) {
   return id < 0 ? 'client' : isTight ? String(id) : `${isPrimary ? 'primary' : 'replica'} ${id}`;
 }
 

@@ -5,6 +5,7 @@ import { byId, el, replace, setText, tableOf } from './dom.js';
 import { count, time } from './format.js';
 import { Pages } from './pages.js';
 import { rangeForm } from './range.js';
+import { linkToGrain } from './routes.js';
 import { showKey, showMembers, showValue } from './values.js';
 
 const pageSize = 10;
@@ -16,22 +17,28 @@ export class StatePanel {
   open(type, key) {
     this.#collections = type.collections.map((collection) => openCollection(type, key, collection));
     replace(byId('grain-collections'), ...this.#collections.map(({ section }) => section));
-    this.#state.open(async () => ({ state: await read(grainPath([type.name, 'state'], { key })) }), ([{ state }]) => this.#draw(state));
+    this.#state.open(async () => ({ state: await read(grainPath([type.name, 'state'], { key })) }), ([{ state }]) => this.#draw(state, type, key));
   }
 
   refresh() {
     return Promise.all([this.#state, ...this.#collections.map(({ entries }) => entries)].map((pages) => pages.refresh()));
   }
 
-  #draw(state) {
+  #draw(state, type, key) {
     for (const { name, size } of this.#collections) setText(size, count(state?.[name]?.count ?? 0));
-    if (state === null) return el('p', { class: 'note' }, 'Nothing is stored for this key.');
+    if (state === null) return showAbsence(type, key);
     const { $waiting, ...stored } = state;
     const members = showMembers(Object.entries(stored)
       .filter(([name]) => !this.#collections.some((collection) => collection.name === name))
       .flatMap(([name, value]) => (name === '$fields' ? Object.entries(value) : [[name, value]])));
     return el('div', {}, members, $waiting ? showWaiting($waiting) : null);
   }
+}
+
+function showAbsence(type, key) {
+  const trimmed = key.trim();
+  return el('p', { class: 'note' }, 'Nothing is stored for this key.',
+    ...(trimmed === key ? [] : [' It begins or ends with a space. Did you mean ', linkToGrain(type.name, trimmed, trimmed), '?']));
 }
 
 function showWaiting({ reminders, oneWayCalls, held, failed = [], gaps = [], hasMore }) {

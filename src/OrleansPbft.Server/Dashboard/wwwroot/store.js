@@ -3,22 +3,29 @@
 import { complain, say } from './answer.js';
 import { ApiError, change, read } from './api.js';
 import { byId, setAttribute, show } from './dom.js';
-import { duration, list } from './format.js';
+import { duration, list, visible, visibleKey } from './format.js';
 
 const waiting = 'Waiting until f + 1 replicas give the same answer.';
+const namedChars = 60;
 
 export class StoreForm {
-  #isBusy = false;
+  #pending = null; // the request that waits for its answer
+  #unsent = ''; // a sentence about the last request that the user has made meanwhile
 
   /** on.begin is called before each write, and on.written(sequence) after it. on.used(key) is called after each Put and Get. */
   constructor(on) {
     this.on = on;
-    this.key = byId('kv-key');
-    this.value = byId('kv-value');
-    byId('kv-form').addEventListener('submit', (event) => this.#ask(event, (began) => this.#useStore(event.submitter?.value ?? 'put', began)));
-    // The store has no call ids, so the second half of a double click, and a key that is held down, send nothing.
-    byId('kv-form').addEventListener('click', (event) => event.detail > 1 && event.target.type === 'submit' && event.preventDefault());
-    byId('kv-form').addEventListener('keydown', (event) => event.repeat && event.key === 'Enter' && event.preventDefault());
+    byId('kv-form').addEventListener('submit', (event) => {
+      event.preventDefault(); // the Content Security Policy forbids submitting forms
+      event.submitter?.focus(); // in a field, the arrow keys would not step through the diagram
+      // The fields are read once, because the user may change them before the answer arrives.
+      this.#ask({ key: byId('kv-key').value, value: event.submitter?.value === 'put' ? byId('kv-value').value : undefined });
+    });
+    byId('kv-key').addEventListener('keydown', (event) => {
+      if (event.key !== 'Enter' || event.isComposing || event.defaultPrevented) return;
+      event.preventDefault(); // the form's first button would overwrite the key
+      byId('kv-form').requestSubmit(byId('kv-get'));
+    });
   }
 
   /** Shows the form if the cluster has a key-value store. */
@@ -26,40 +33,52 @@ export class StoreForm {
     show(byId('kv-form'), services.split(',').includes('KeyValueStore'));
   }
 
-  async #ask(event, ask) {
-    event.preventDefault(); // the Content Security Policy forbids submitting forms
-    if (this.#isBusy) return;
-    this.#isBusy = true;
-    event.submitter?.focus(); // in a field, the arrow keys would not step through the diagram
+  async #ask(request) {
+    if (this.#pending !== null) {
+      if (request.key === this.#pending.key && request.value === this.#pending.value) return;
+      this.#unsent = ` Not sent, because that request was still waiting: ${nameOf(request)}`;
+      say(nameOf(this.#pending), waiting + this.#unsent);
+      return;
+    }
+
+    [this.#pending, this.#unsent] = [request, ''];
     setAttribute(byId('answer'), 'aria-busy', true);
     try {
-      await ask(performance.now());
+      await this.#send(request, performance.now());
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      complain(error.message);
+      complain(error.message, `${nameOf(request)}${this.#unsent && '.'}${this.#unsent}`);
     } finally {
-      this.#isBusy = false;
+      this.#pending = null;
       setAttribute(byId('answer'), 'aria-busy', null);
     }
   }
 
-  async #useStore(what, began) {
-    const key = this.key.value;
-    const path = `/v1/kv/${encodeURIComponent(key)}`;
+  async #send({ key, value }, began) {
     if (key === '' || key === '.' || key === '..') {
       complain('A key must have at least one character. The keys . and .. are not possible here, because they cannot be in a path.');
-    } else if (what === 'put') {
-      say(`Putting ${key} = ${this.value.value}`, waiting);
+      return;
+    }
+
+    const path = `/v1/kv/${encodeURIComponent(key)}`;
+    const report = (shown, answer) => say(`${visibleKey(key)} = ${shown}`, `version ${answer.version}, ${agreement(answer, began)}${this.#unsent && '.'}${this.#unsent}`);
+    say(nameOf({ key, value }), waiting);
+    if (value === undefined) {
+      const found = await read(path).finally(() => this.on.used(key)); // also after a 404, because a deleted key still has a history to show
+      report(found.value ?? `${found.valueBase64} (base64)`, found);
+    } else {
       this.on.begin();
-      const written = await change('PUT', path, { value: this.value.value });
-      say(`${key} = ${this.value.value}`, `version ${written.version}, ${agreement(written, began)}`);
+      const written = await change('PUT', path, { value });
+      report(value, written);
       this.on.written(written.sequence);
       this.on.used(key);
-    } else {
-      const found = await read(path).finally(() => this.on.used(key)); // also after a 404, because a deleted key still has a history to show
-      say(`${key} = ${found.value ?? `${found.valueBase64} (base64)`}`, `version ${found.version}, ${agreement(found, began)}`);
     }
   }
+}
+
+function nameOf({ key, value }) {
+  const short = (text) => (text.length > namedChars ? `${text.slice(0, namedChars)}…` : text);
+  return value === undefined ? `Get ${short(visibleKey(key))}` : `Put ${short(visibleKey(key))} = ${short(visible(value))}`;
 }
 
 function agreement(answer, began) {
