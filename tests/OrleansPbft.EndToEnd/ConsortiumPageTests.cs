@@ -48,6 +48,7 @@ public sealed class ConsortiumPageTests(BrowserFixture browser)
         await CheckRepeatedClicksAsync();
         await CheckOlderPaymentsAsync();
         await CheckOfflineAsync();
+        await CheckVerdictsAsync();
     }
 
     [Fact]
@@ -98,6 +99,7 @@ public sealed class ConsortiumPageTests(BrowserFixture browser)
         await _page.GetByLabel("Amount").FillAsync("10.0");
         await ClickAsync("Pay", "Done: ada@gallery pays 10 coins");
         await Button("Pay").ClickAsync();
+        await Expect(_page.Locator("#problem")).ToContainTextAsync("Nothing was sent");
         await Button("New call").ClickAsync();
         await Expect(Balance).ToHaveTextAsync("990 coins");
         await Expect(_page.Locator("#activity article")).ToHaveCountAsync(1);
@@ -158,6 +160,28 @@ public sealed class ConsortiumPageTests(BrowserFixture browser)
         await _page.Context.SetOfflineAsync(false);
         await BecomeAsync("bob@bank");
         await ClickAsync("Pay", "Done: bob@bank pays");
+    }
+
+    /// <summary>Begins after a payment of Bob's.</summary>
+    private async Task CheckVerdictsAsync()
+    {
+        await SwitchAsync("NoReceipt");
+        await ClickAsync("Pay", "Unknown: bob@bank pays");
+        await SwitchAsync("None");
+        await ClickAsync("Ask again", "Done: bob@bank pays");
+
+        await BecomeAsync("ada@gallery");
+        await _page.GetByLabel("New owner").SelectOptionAsync("eve@bank");
+        await Button("Refresh").ClickAsync();
+        await Expect(Button("Refresh")).ToBeEnabledAsync();
+        await Expect(_page.GetByLabel("New owner")).ToHaveValueAsync("eve@bank");
+
+        await _page.RouteAsync("**/relay*", static route =>
+            route.Request.Method == "POST" ? route.AbortAsync() : route.ContinueAsync()
+        );
+        await ClickAsync("Pay", "Unknown: ada@gallery pays");
+        await Expect(Balance).ToHaveTextAsync(Unproven);
+        await DashboardPage.SaveAsync(_page, "consortium-cut.png");
     }
 
     private async Task CheckKeyAsync()

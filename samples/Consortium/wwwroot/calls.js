@@ -7,18 +7,31 @@ const storageKey = `${cluster.id}/unresolved`;
 /** The writes and the failed reads, newest first. Each has a `title`, a `verdict` and a `detail`. */
 export const activity = JSON.parse(sessionStorage.getItem(storageKey)) ?? [];
 
+/** The entries of the user's current action, which stay above the failed reads that follow it. */
+const current = new Set();
+
+export const beginAction = () => current.clear();
+
+/** Puts an entry of the current action at the top. */
+export function report(entry) {
+  if (activity.includes(entry)) activity.splice(activity.indexOf(entry), 1);
+  activity.unshift(entry);
+  current.add(entry);
+}
+
 export const isUnresolved = (entry) => entry.token !== undefined && entry.receipt === undefined;
 
 /** Sends a signed write, and returns its entry of the activity. */
 export function write(user, title, token) {
   const entry = { user, title, token, verdict: 'Unknown', detail: 'No answer has arrived.' };
-  activity.unshift(entry);
+  report(entry);
   saveUnresolved(); // before it is sent, so that a reload cannot lose the token
   return send(entry);
 }
 
 /** Sending a token again is safe, because it runs at most once. A call with a new id could pay twice. */
 export async function send(entry) {
+  report(entry);
   const { client } = await signIn(entry.user);
   try {
     const { receipt } = await client.send(entry.token);
@@ -36,7 +49,7 @@ export async function read(title, reading) {
   try {
     return (await reading).value;
   } catch (error) {
-    activity.unshift({ title, ...judge(error) });
+    activity.splice(current.size, 0, { title, ...judge(error) });
     return undefined;
   }
 }

@@ -1,6 +1,6 @@
 // The market. All that it shows of the grains comes from signed reads with verified receipts.
 import { Commitment } from 'orleanspbft';
-import { activity, isUnresolved, read, send, write } from './calls.js';
+import { activity, beginAction, isUnresolved, read, report, send, write } from './calls.js';
 import { article, bold, byId, element, fetchText, note, row } from './dom.js';
 import { cluster, people, signIn } from './users.js';
 
@@ -10,6 +10,7 @@ const entriesInPage = 20;
 let me;
 let lie;
 let historyOf = 'rug';
+const newOwners = new Map(); // the choices of "Give to", by asset
 
 const coin = () => me.client.grain('Token', 'coin');
 const account = (name = me.name) => me.client.grain('Account', name);
@@ -42,7 +43,7 @@ function paymentView({ number, events }, key) {
   const prove = async () => {
     const { receipt } = await account(key).history({ number, parts: 'Events' }); // without the balance
     const detail = 'The receipt shows this payment, but no balance.';
-    activity.unshift({ verdict: 'Done', title: `${me.name} proves ${text}`, detail, receipt: receipt.text });
+    report({ verdict: 'Done', title: `${me.name} proves ${text}`, detail, receipt: receipt.text });
   };
   return element('article', { className: 'row' }, element('p', { className: 'grow' }, text), button('Prove', prove));
 }
@@ -72,6 +73,8 @@ function assetView({ id, facts }) {
   const swatch = element('span', { className: 'swatch' });
   swatch.style.backgroundColor = facts.colour;
   const to = element('select', { ariaLabel: 'New owner' }, ...optionsOf(others()));
+  for (const option of to.options) if (option.value === newOwners.get(id)) option.selected = true;
+  to.onchange = () => newOwners.set(id, to.value);
   const give = () => call(`gives the ${id} to ${to.value}`, asset(id), 'Give', { to: to.value });
   const sell = () => call(`offers the ${id}`, auction(watch(crypto.randomUUID())), 'Open', { asset: `Asset/${id}` });
   const choose = () => (historyOf = id);
@@ -232,6 +235,7 @@ async function act(action) {
   const focused = document.activeElement;
   byId('controls').disabled = true;
   byId('problem').textContent = '';
+  beginAction();
   try {
     await action?.();
     await refresh();
@@ -245,7 +249,7 @@ async function act(action) {
 }
 
 /**
- * Makes a form send its call once, until a field changes or the user asks for a new call.
+ * Makes a form send its call once, until a field or the server's lie changes, or the user asks for a new call.
  * @param action Gets the fields, and returns the call's entry of the activity.
  */
 function onSubmit(form, action) {
@@ -256,6 +260,7 @@ function onSubmit(form, action) {
   };
   const reminder = note('This call runs only once, however often you click. ', button('New call', renew));
   reminder.classList.add('reminder');
+  form.addEventListener('lie', () => last && !isUnresolved(last.entry) && renew()); // an open call must be settled first
   form.onsubmit = (event) => {
     event.preventDefault();
     const data = new FormData(form); // before `act` disables the fields
@@ -265,6 +270,7 @@ function onSubmit(form, action) {
       const intention = JSON.stringify([me.name, fields]);
       if (last?.intention !== intention) last = { intention, entry: await action(fields) };
       else if (isUnresolved(last.entry)) await send(last.entry);
+      else byId('problem').textContent = 'Nothing was sent, because that call is done. To repeat it, click "New call".';
       if (last.entry.verdict === 'Refused') renew();
       else form.append(reminder);
     });
@@ -293,6 +299,7 @@ function onChoice(select, current, change) {
 async function changeLie(chosen) {
   await fetchText(`/lie/${chosen}`, { method: 'PUT' });
   lie = chosen;
+  for (const form of document.forms) form.dispatchEvent(new Event('lie'));
 }
 
 async function changePerson(chosen = byId('person').value) {
