@@ -36,6 +36,9 @@ internal readonly record struct GrainFormat(int Version)
     /// <summary>Stored owners name the getter that has computed them, and the owners of a deleted grain are kept apart.</summary>
     public bool TracksOwners => IsFrom(2);
 
+    /// <summary>A nested call's failure that no grain handles fails the transaction.</summary>
+    public bool FailsIfUnhandled => IsFrom(3);
+
     public static GrainFormat Of(ProtocolOptions options) => new(options.FormatVersion);
 
     /// <summary>That of a batch. A local cluster replays earlier batches with their own version.</summary>

@@ -68,6 +68,7 @@ internal static class GrainPrices
     // Grains and their storage.
     public const int StepsPerNestedCall = 200; // or one for each character of a longer key
     public const int StepsPerFailedCall = 1000;
+    public const int StepsPerFollowedTask = 10; // each time that a failed call's task leads to it
     public const int StepsPerLookup = 100;
     public const int StepsPerChange = 300; // beside the look-up: a checkpoint sorts, hashes and stores the row
     public const int StepsPerRecord = 1000; // a reminder, an event or a one-way call needs several writes

@@ -159,7 +159,10 @@ public static class ArgumentFilters
     /// <summary>Refuses to wait for a task. Nothing else runs during a call, so it might never complete.</summary>
     public static void RequireCompleted(object? task)
     {
-        if (task is Task { IsCompleted: false })
+        if (task is not Task { IsCompleted: false } waiting)
+            return;
+        ICallTasks.Current?.Complete(waiting);
+        if (!waiting.IsCompleted)
             GrainMeter.Refuse("The call asked for the result of a task that has not completed. Use await.");
     }
 

@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.CompilerServices;
 
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
@@ -12,10 +13,6 @@ namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 [Experimental("PBFT903")]
 public static class Continuations
 {
-    // The await must not throw, because the continuation also runs for a failed task.
-    private const ConfigureAwaitOptions AnyOutcome =
-        ConfigureAwaitOptions.ContinueOnCapturedContext | ConfigureAwaitOptions.SuppressThrowing;
-
     /// <summary>Replaces <see cref="Task.ContinueWith(Action{Task})"/>.</summary>
     public static Task ContinueWith(Task task, Action<Task> continuation) =>
         GrainMeter.IsReplicated
@@ -38,13 +35,30 @@ public static class Continuations
 
     private static async Task RunAfterAsync(Task task, Action<Task> continuation)
     {
-        await task.ConfigureAwait(AnyOutcome);
+        await new End(task);
         continuation(task);
     }
 
     private static async Task<TResult> RunAfterAsync<TResult>(Task task, Func<Task, TResult> continuation)
     {
-        await task.ConfigureAwait(AnyOutcome);
-        return continuation(task);
+        await new End(task);
+        var result = continuation(task);
+        if (result is Task inner)
+            ICallTasks.Current?.Forward(task, inner);
+        return result;
+    }
+
+    /// <summary>Awaits a task without throwing or observing its exception, because only the continuation can handle that.</summary>
+    private sealed class End(Task task) : ICriticalNotifyCompletion
+    {
+        public bool IsCompleted => task.IsCompleted;
+
+        public End GetAwaiter() => this;
+
+        public void GetResult() => Invariant.Require(task.IsCompleted, "a continuation runs after its task");
+
+        public void OnCompleted(Action continuation) => task.GetAwaiter().OnCompleted(continuation);
+
+        public void UnsafeOnCompleted(Action continuation) => task.GetAwaiter().UnsafeOnCompleted(continuation);
     }
 }

@@ -25,6 +25,9 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
     /// <summary>The grain that called the running grain; null if no grain did.</summary>
     public GrainPath? Sender => _running is [.., var last] ? last.Sender : null;
 
+    /// <summary>Those of the running call.</summary>
+    public NestedFailures? Failures => _running is [.., var last] ? last.Failures : null;
+
     /// <summary>The grains on the stack that may have changes which are not saved yet.</summary>
     public IEnumerable<GrainActivation> Unsaved =>
         _running
@@ -78,6 +81,7 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
             grain.Save();
             foreach (var feature in transaction.Features)
                 feature.OnSaved(grain, call);
+            RequireHandled(call); // the getters of stored properties are the grain's code too
         }
         catch (Exception problem)
         {
@@ -107,6 +111,10 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
             _reentered.RemoveRange(reentries, _reentered.Count - reentries);
         }
     }
+
+    /// <summary>Returns the task of a call that the running call has made, and that has failed.</summary>
+    public Task<object?> Defer(string call, Exception problem) =>
+        (_running[^1].Failures ??= new(budget, () => new InlineContext(transaction, this))).Defer(call, problem);
 
     /// <summary>Notes that an exception has the same message at every replica.</summary>
     public Exception MarkDeterministic(Exception exception)
@@ -265,6 +273,7 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
 
         call.Complete(Await(call, call.Invoke(grain.Instance)));
         grain.Instance.OnCallEnding();
+        RequireHandled(call);
         _writingCalls++;
     }
 
@@ -277,6 +286,7 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
 
     private Task Await(Invocation call, Task task)
     {
+        call.Failures?.Complete(task);
         if (!task.IsCompleted)
             throw budget.Abort(
                 $"{call} waits for something outside. A replicated grain may only wait for other replicated grains."
@@ -287,8 +297,31 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
         if (task.Exception?.InnerException is { } failure && (failure == budget.Thrown || !HasBeenThrown(failure)))
             Deterministic.Add(failure);
         task.GetAwaiter().GetResult(); // the task is complete, so this only rethrows its exception
+        RequireHandled(call);
         // A call that was aborted, for example at a limit, fails even if the grain caught the exception.
         return budget.Failure is null ? task : throw budget.Failure;
+    }
+
+    /// <summary>Stops the whole transaction if a call that this one has made has failed, and its grain has not noticed.</summary>
+    private void RequireHandled(Invocation call)
+    {
+        if (call.Failures is not { } failures)
+            return;
+        var unhandled = failures.FindUnhandled();
+        call.Failures = null;
+        if (unhandled is var (nested, problem))
+        {
+            var failure = ToDeterministic(nested, problem);
+            budget.Abort(
+                new OperationRejectedException(
+                    $"{call} did not await {nested}, which failed, so nothing changed. Await its task, or mark it with Ignore(). {failure.Message}",
+                    failure
+                )
+            );
+        }
+
+        if (budget.Failure is not null)
+            throw budget.Failure;
     }
 
     private static bool HasBeenThrown(Exception failure) => failure.TargetSite is not null;

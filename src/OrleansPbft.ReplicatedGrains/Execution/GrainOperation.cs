@@ -46,7 +46,7 @@ internal sealed class GrainOperation(OperationContext context)
     /// </summary>
     public List<GrainCallTrace> Calls { get; } = [];
 
-    /// <summary>The first failure of a call between grains, which the calling grain may have ignored.</summary>
+    /// <summary>The first failure of a call between grains, which the calling grain may have caught or ignored.</summary>
     public (string Call, Exception Failure)? NestedFailure { get; set; }
 
     /// <summary>

@@ -8,7 +8,8 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </summary>
 /// <remarks>
 /// Everything runs on one thread, and a nested call has already ended when its proxy returns. <see cref="CallStack"/>
-/// gives each call a savepoint, so a call that throws has changed nothing.
+/// gives each call a savepoint, so a call that throws has changed nothing. Its caller learns of that through
+/// <see cref="NestedFailures"/>.
 /// </remarks>
 internal sealed class GrainTransaction : GrainFactoryBase, IValueContext, IDisposable
 {
@@ -46,7 +47,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IValueContext, IDispo
         _calls = new(this, Budget, operation);
         _outer = (IValueContext.OfThread, GrainMeter.Use(budget), SynchronizationContext.Current);
         IValueContext.OfThread = this;
-        SynchronizationContext.SetSynchronizationContext(new InlineContext(this));
+        SynchronizationContext.SetSynchronizationContext(new InlineContext(this, _calls));
     }
 
     /// <summary>The transaction whose grains this thread runs; null if it runs anything else.</summary>
@@ -337,7 +338,9 @@ internal sealed class GrainTransaction : GrainFactoryBase, IValueContext, IDispo
         }
         catch (Exception problem) // the calling grain sees the exception when it awaits the task
         {
-            return Task.FromException<object?>(problem);
+            return Format.FailsIfUnhandled && Budget.Failure is null
+                ? _calls.Defer($"{grain.Name}.{method.Name}", problem)
+                : Task.FromException<object?>(problem);
         }
     }
 
@@ -480,28 +483,5 @@ internal sealed class GrainTransaction : GrainFactoryBase, IValueContext, IDispo
             }
         );
         return Task.FromResult<object?>(null);
-    }
-
-    /// <summary>
-    /// Runs continuations inline while the transaction is open, and drops them afterwards. So an exception in an async
-    /// void method ends the transaction, and not the process.
-    /// </summary>
-    private sealed class InlineContext(GrainTransaction transaction) : SynchronizationContext
-    {
-        public override void Post(SendOrPostCallback d, object? state)
-        {
-            if (!transaction.IsOpen)
-                return;
-            try
-            {
-                d(state);
-            }
-            catch (Exception problem)
-            {
-                transaction._calls.Abort(problem);
-            }
-        }
-
-        public override SynchronizationContext CreateCopy() => this;
     }
 }

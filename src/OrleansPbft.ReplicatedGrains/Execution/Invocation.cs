@@ -26,6 +26,9 @@ internal abstract class Invocation(GrainClass grain, GrainPath path, string name
     /// <summary>The called grain's activation; null until the grain's constructor has returned.</summary>
     public GrainActivation? Grain { get; set; }
 
+    /// <summary>Null unless a call that this one has made has failed.</summary>
+    public NestedFailures? Failures { get; set; }
+
     /// <summary>Checks the call before the grain is loaded.</summary>
     public virtual void Prepare(GrainTransaction transaction) { }
 

@@ -47,7 +47,9 @@ public sealed class InvariantGrain([FromKeyedServices("queue")] IReplicatedQueue
     public Task<bool> TrySend(int length)
     {
         var text = new string('x', length);
-        return Task.FromResult(GrainFactory.GetGrain<IInvariantGrain>(Key).Receive(text, text).IsCompletedSuccessfully);
+        var sent = GrainFactory.GetGrain<IInvariantGrain>(Key).Receive(text, text);
+        sent.Ignore();
+        return Task.FromResult(sent.IsCompletedSuccessfully);
     }
 
     public Task Receive(string first, string second)

@@ -23,7 +23,7 @@ internal abstract class AsyncStream<T>(StreamPath path) : IAsyncStream<T>
 
     public abstract Task<IList<StreamSubscriptionHandle<T>>> GetAllSubscriptionHandles();
 
-    public async Task OnNextBatchAsync(IEnumerable<T> batch, StreamSequenceToken? token = null)
+    public virtual async Task OnNextBatchAsync(IEnumerable<T> batch, StreamSequenceToken? token = null)
     {
         foreach (var item in batch)
             await OnNextAsync(item, token);

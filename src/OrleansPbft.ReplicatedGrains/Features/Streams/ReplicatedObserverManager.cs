@@ -115,9 +115,12 @@ public class ReplicatedObserverManager<TIdentity, TObserver> : IEnumerable<TObse
         // Grains often discard the task, which would hide a refused notification. So failures are thrown at once.
         List<Task> calls = [];
         Notify(observer => calls.Add(notification(observer)), predicate);
-        if (calls.Find(static call => call.IsFaulted)?.Exception?.InnerException is { } failure)
+        foreach (var call in calls)
+            ICallTasks.Current?.Complete(call);
+        var all = Task.WhenAll(calls);
+        if (all.Exception?.InnerException is { } failure)
             ExceptionDispatchInfo.Throw(failure);
-        return Task.WhenAll(calls);
+        return all;
     }
 
     /// <summary>Enumerates a copy of the observers, so subscriptions may change meanwhile.</summary>

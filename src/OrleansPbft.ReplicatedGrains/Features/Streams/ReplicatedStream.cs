@@ -97,6 +97,15 @@ internal sealed class ReplicatedStream<T>(StreamPath path) : AsyncStream<T>(path
         return Task.CompletedTask;
     }
 
+    /// <summary>Throws at once, as for one item. A grain that discards the task would not notice a refused item.</summary>
+    public override Task OnNextBatchAsync(IEnumerable<T> batch, StreamSequenceToken? token = null)
+    {
+        var published = base.OnNextBatchAsync(batch, token);
+        if (GrainTransaction.Current?.Format.FailsIfUnhandled == true)
+            published.GetAwaiter().GetResult(); // the task is complete, so this only rethrows its exception
+        return published;
+    }
+
     /// <summary>Subscribes the running grain, replacing its earlier subscription to this stream.</summary>
     public override Task<StreamSubscriptionHandle<T>> SubscribeAsync(
         IAsyncObserver<T> observer,
