@@ -39,6 +39,9 @@ internal readonly record struct GrainFormat(int Version)
     /// <summary>A nested call's failure that no grain handles fails the transaction.</summary>
     public bool FailsIfUnhandled => IsFrom(3);
 
+    /// <summary>A stream item stays stored if its error handler changes nothing.</summary>
+    public bool KeepsUnhandledItems => IsFrom(3);
+
     public static GrainFormat Of(ProtocolOptions options) => new(options.FormatVersion);
 
     /// <summary>That of a batch. A local cluster replays earlier batches with their own version.</summary>

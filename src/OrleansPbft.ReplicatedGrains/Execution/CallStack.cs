@@ -58,12 +58,21 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
         var defaults = transaction.EnvironmentDefaults;
         var outer = call is MigrationInvocation ? null : FindOutermost(call.Path);
         var isReentry = outer is not null;
+        var watch = _running is [.., var caller] ? caller.Effects : null;
+        var hasEffect = false;
         _running.Add(call);
         try
         {
             call.Prepare(transaction);
             var grain = outer is null ? Activate(call) : Reenter(call, outer);
+            if (watch is not null && !call.IsReadOnly)
+                call.Effects = new(grain);
             Invoke(call, grain);
+            hasEffect = call.Effects?.HasEffect() == true;
+            if (watch is null && call.Effects is not null && !hasEffect)
+                throw new OperationRejectedException(
+                    $"The error handler of {call.Path} has changed nothing, so it has not handled the item."
+                );
             if (isReentry && call.IsReadOnly)
                 _reentered.RemoveAt(reentries);
             if (isReentry)
@@ -86,6 +95,7 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
         catch (Exception problem)
         {
             RollBack();
+            hasEffect = false;
             var failure = ToDeterministic(call.ToString(), problem);
             trace?.Error = FailureText.Shorten(failure.Message, GrainOperation.MaxTracedErrorChars);
             if (operation is not null && _running.Count > 1)
@@ -96,6 +106,7 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
         finally
         {
             _running.RemoveAt(_running.Count - 1);
+            watch?.OnNestedCall(transaction.State.Revision - savepoint.Revision, hasEffect);
             if (!isReentry)
                 call.Grain?.Close();
             Record(call, trace, began, nested: _recorded - recordedBefore);
@@ -115,6 +126,9 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
     /// <summary>Returns the task of a call that the running call has made, and that has failed.</summary>
     public Task<object?> Defer(string call, Exception problem) =>
         (_running[^1].Failures ??= new(budget, () => new InlineContext(transaction, this))).Defer(call, problem);
+
+    /// <summary>Makes the running call fail unless it changes something from now on.</summary>
+    public void BeginErrorHandler() => _running[^1].Effects = new(Activation!);
 
     /// <summary>Notes that an exception has the same message at every replica.</summary>
     public Exception MarkDeterministic(Exception exception)
@@ -257,6 +271,8 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
             );
         }
 
+        foreach (var other in waiting)
+            other.Effects?.OnReentry();
         _reentered.Add(grain);
         if (!call.IsReadOnly && grain.Reentries?.Contains(call.MethodName) != true)
             grain.Reentries = [.. grain.Reentries ?? [], call.MethodName];

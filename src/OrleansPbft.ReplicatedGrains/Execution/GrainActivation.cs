@@ -88,7 +88,7 @@ internal sealed class GrainActivation
             (!_isDeactivated && (HasFields || (Exists && !HasCleared)))
             || Record.HasStates
             || Migration is not null
-            || _facets.SelectMany(static facet => facet.Loaded).Any()
+            || LoadedValues.Any()
         );
 
     /// <summary>The migration that the grain needs next; null for none. Only that migration may run on the grain.</summary>
@@ -118,6 +118,9 @@ internal sealed class GrainActivation
     public IGrainContext Context => field ??= new ActivationContext(this);
 
     public ValueName StateName => new("The state", Path);
+
+    /// <summary>The states and entries that the call has in memory.</summary>
+    public IEnumerable<TrackedValue> LoadedValues => _facets.SelectMany(static facet => facet.Loaded);
 
     private bool HasFields => Class.HasFields;
 
@@ -225,7 +228,7 @@ internal sealed class GrainActivation
             return true;
         }
 
-        var loaded = _facets.SelectMany(static facet => facet.Loaded);
+        var loaded = LoadedValues;
         var fields = HasFields ? _loadedFields ?? ValueSnapshot.Take(Class.Fields, Instance, StateName) : default;
         _loadedFields = null;
         foreach (var value in loaded)

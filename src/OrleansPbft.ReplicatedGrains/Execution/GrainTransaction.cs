@@ -288,6 +288,9 @@ internal sealed class GrainTransaction : GrainFactoryBase, IValueContext, IDispo
         _calls.Run(new CallbackInvocation(grain, path, Work, sender, invoke));
     }
 
+    /// <inheritdoc cref="CallStack.BeginErrorHandler"/>
+    public void BeginErrorHandler() => _calls.BeginErrorHandler();
+
     /// <summary>Runs a step of a migration, which must not depend on whose call has happened to reach the grain first.</summary>
     public void RunWithoutCaller(MigrationInvocation step)
     {

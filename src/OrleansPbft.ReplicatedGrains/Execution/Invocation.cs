@@ -29,6 +29,9 @@ internal abstract class Invocation(GrainClass grain, GrainPath path, string name
     /// <summary>Null unless a call that this one has made has failed.</summary>
     public NestedFailures? Failures { get; set; }
 
+    /// <summary>Null unless this call, or one that has led to it, must change something.</summary>
+    public EffectWatch? Effects { get; set; }
+
     /// <summary>Checks the call before the grain is loaded.</summary>
     public virtual void Prepare(GrainTransaction transaction) { }
 

@@ -115,7 +115,7 @@ internal sealed class WorkRunner(GrainRunner runner)
         state switch
         {
             WorkState.Held or WorkState.HeldForGrain or WorkState.Retried => "",
-            WorkState.Failed => ", which is kept,",
+            WorkState.Failed => ", which is kept for 'pbft grains failed retry',",
             WorkState.InGap => ", which is part of a gap,",
             WorkState.GivenUp => ", which is given up,",
         };

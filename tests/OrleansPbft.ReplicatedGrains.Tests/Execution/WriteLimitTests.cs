@@ -70,7 +70,7 @@ public sealed class WriteLimitTests : LogbookRig
 
     [Theory]
     [InlineData("call", "^$", 0)]
-    [InlineData("item", "will not get it again.*writes too much", 0)]
+    [InlineData("item", "has failed on the item.*writes too much", 0)]
     [InlineData("reminder", "^$", 1)]
     [InlineData("callback", "^$", 1)]
     public void Work_that_writes_too_much_fails_as_if_it_had_thrown_and_work_that_fits_alone_runs(

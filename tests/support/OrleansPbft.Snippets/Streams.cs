@@ -28,7 +28,7 @@ public sealed class Chart : ReplicatedGrain, IChart, IAsyncObserver<string>
 
     public Task OnNextAsync(string song, StreamSequenceToken? token) => Task.FromResult(_played++);
 
-    public Task OnErrorAsync(Exception failure) => Task.FromException(failure); // keeps the item
+    public Task OnErrorAsync(Exception failure) => Task.CompletedTask; // changes nothing, so the item is kept
 }
 
 public interface IListener : IReplicatedGrain, IGrainWithStringKey

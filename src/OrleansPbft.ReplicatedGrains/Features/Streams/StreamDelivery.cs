@@ -21,11 +21,15 @@ internal sealed class StreamDelivery(GrainActivation grain, StreamItem item) : I
 
     private bool KeepsWork => grain.Transaction.Format.KeepsWork;
 
+    private bool KeepsUnhandled => grain.Transaction.Format.KeepsUnhandledItems;
+
     private OperationRejectedException Failure =>
         new(
             item.Missed > 0
                 ? $"{grain.Path} has missed {Removal.DescribeCount(item.Missed, "item")} of the stream {_stream}, from {item.Published} on, because too many were held. {item.Error}"
-                : $"{grain.Path} has failed on the item at {item.Published} of the stream {_stream}, and will not get it again. {item.Error}"
+            : KeepsUnhandled
+                ? $"{grain.Path} has failed on the item at {item.Published} of the stream {_stream}. {item.Error}"
+            : $"{grain.Path} has failed on the item at {item.Published} of the stream {_stream}, and will not get it again. {item.Error}"
         );
 
     public StreamSubscriptionHandle<T> Create<T>() =>
@@ -36,6 +40,8 @@ internal sealed class StreamDelivery(GrainActivation grain, StreamItem item) : I
         var subscription = new Subscriptions(grain.Transaction.State).Find(_stream, grain.Path);
         if (subscription?.OnNext is null && grain.Instance is IStreamSubscriptionObserver observer)
             await observer.OnSubscribed(this);
+        if (item.Error is not null && KeepsUnhandled)
+            grain.Transaction.BeginErrorHandler();
         await (subscription?.OnNext is null ? _resumed?.Invoke() ?? DeliverToGrain() : DeliverTo(subscription));
     }
 

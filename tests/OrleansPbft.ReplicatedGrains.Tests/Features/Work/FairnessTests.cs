@@ -147,7 +147,7 @@ public sealed class FairnessTests : LogbookRig
 
         Grains.RunScheduled();
 
-        Assert.Matches("will not get it again.* next$", Read("a"));
+        Assert.Matches("has failed on the item.* next$", Read("a"));
     }
 
     [Theory]
