@@ -5,18 +5,21 @@ using OrleansPbft.Admin;
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>
-/// grains failed: lists, retries and discards the one-way calls and stream items that have failed. The commands go
+/// grains failed: lists, retries and discards the scheduled work that has failed. The commands go
 /// through the operator's own silo, because only that silo's key can decide for its member.
 /// </summary>
 internal static class FailedWorkCommand
 {
     public static Command Create(CommandContext context) =>
-        new("failed", "List, retry and discard failed one-way calls and stream items, as the operator of a silo.")
+        new(
+            "failed",
+            "List, retry and discard failed one-way calls, stream items, reminders and other work, as the operator of a silo."
+        )
         {
             CreateList(context),
             CreateDecision(
                 context,
-                new("retry", "Run failed work again, with the rights that its caller has now."),
+                new("retry", "Run failed work again at once, with the rights that its caller has now."),
                 discards: false
             ),
             CreateDecision(
@@ -28,7 +31,10 @@ internal static class FailedWorkCommand
 
     private static Command CreateList(CommandContext context)
     {
-        var command = new Command("list", "Show failed work and the gaps of subscriptions, the oldest first.");
+        var command = new Command(
+            "list",
+            "Show failed work and the gaps of subscriptions, the oldest first, and then the work that is tried again."
+        );
         var method = AddMethod(command);
         var limit = new ListLimit(command, "How many entries at most.");
         var member = new MemberOptions(context, command, signs: false);
@@ -63,16 +69,18 @@ internal static class FailedWorkCommand
             var chosen = named is not []
                 ? named
                 : await FindAsync(silo, parse.GetValue(method), cancelled)
-                    .Where(work => discards || work.Missed == 0)
+                    .Where(work => discards ? work.NextAttempt is null : work.Missed == 0)
                     .Select(static work => work.Id)
                     .ToArrayAsync(cancelled);
             if (chosen is [])
                 return CommandOutput.Error(
                     ExitCode.NotFound,
                     "not-found",
-                    parse.GetValue(method) is { } name
-                        ? $"No failed work has the method '{name}'. 'pbft grains failed list' shows the methods, such as Account.Receive."
-                        : "No work has failed."
+                    (
+                        parse.GetValue(method) is { } name
+                            ? $"No failed work has the method '{name}'. 'pbft grains failed list' shows the methods, such as Account.Receive."
+                            : "No work has failed."
+                    ) + (discards ? " Work that is tried again does not count, because it cannot be discarded." : "")
                 );
             return await DecideAsync(silo, chosen, discards, context.Io, cancelled);
         });
@@ -154,6 +162,13 @@ internal static class FailedWorkCommand
             work.Missed > 0 ? $"has missed {work.Missed:N0} items"
             : work.Data is null ? "(not shown)"
             : JsonSerializer.Serialize(work.Data, ConsoleJson.OneLine);
+        if (work.NextAttempt is { } next)
+            return
+            [
+                $"{work.Id}  {work.Grain}/{work.Key}.{work.Method}" + (work.Sender is "" ? "" : $" {data}"),
+                $"  {work.Title} is tried again at {next:u}.",
+                $"  {work.Error}",
+            ];
         return
         [
             $"{work.Id}  {work.Grain}/{work.Key}.{work.Method} {data}",

@@ -16,6 +16,7 @@ namespace OrleansPbft.Admin;
 /// <finding codes="work-failed stream-gaps">
 /// One-way calls or stream items have failed, or a subscription has missed items.
 /// </finding>
+/// <finding codes="work-retried">A reminder, a callback, a scan or postponed work has failed, and is tried again.</finding>
 /// <finding codes="work-late outbox-late">Scheduled work or an outbox request has waited for a minute.</finding>
 internal static class BacklogFindings
 {
@@ -48,7 +49,17 @@ internal static class BacklogFindings
                 "work-late",
                 null,
                 $"The oldest scheduled work has waited for {Describe(work)}.",
-                "If that work keeps failing, the silos' logs say why. Otherwise the grains queue work faster than the cluster runs it (see 'pbft docs health waiting-work')."
+                "If that work keeps failing, 'pbft grains failed list' says why. Otherwise the grains queue work faster than the cluster runs it (see 'pbft docs health waiting-work')."
+            );
+        }
+
+        if (FindMedian(status, static health => health.RetriedWork, static name => name?.Length) is { } retried)
+        {
+            yield return new(
+                "work-retried",
+                null,
+                $"Scheduled work has failed, and is tried again. {retried}",
+                "'pbft grains failed list' shows all such work. Remove the cause, and run 'pbft grains failed retry --all' to skip the pause (see 'pbft docs health failed-work')."
             );
         }
 

@@ -79,7 +79,7 @@ internal sealed class WorkScheduler(
         EndTurn(lane);
         if (lane.IsPostponed)
         {
-            _scheduled.PostponeAgain(failed, Now);
+            _scheduled.PostponeAgain(failed, Postponed(failed));
             return true;
         }
 
@@ -90,6 +90,11 @@ internal sealed class WorkScheduler(
             Postpone(failed, lane, probation.Failures);
         return probation is not null;
     }
+
+    /// <remarks>The error is written after ordering, so its text is part of the format.</remarks>
+    private ScheduledWork Postponed(ScheduledWork work) =>
+        work.Postponed(Now)
+            .WithError("The replicas did not agree on an outcome, or could not finish.", GrainFormat.Of(context));
 
     private void EndTurn(Lane lane)
     {
@@ -105,7 +110,7 @@ internal sealed class WorkScheduler(
     /// </remarks>
     private void Postpone(ScheduledWork failed, Lane lane, int earlierFailures)
     {
-        _scheduled.Add(Dequeue(failed).Postponed(Now));
+        _scheduled.Add(Postponed(Dequeue(failed)));
         var (count, bytes) = (0, 0);
         while (
             count < earlierFailures
@@ -115,7 +120,7 @@ internal sealed class WorkScheduler(
             && next.Origin == failed.Origin
         )
         {
-            _scheduled.Add(Dequeue(next).Postponed(Now));
+            _scheduled.Add(Postponed(Dequeue(next)));
             bytes += next.Args.Sum(static argument => argument.Bytes.Length);
             count++;
         }
@@ -136,6 +141,7 @@ internal sealed class WorkScheduler(
         // Answered requests are removed at once, so this one has timed out. No late answer may count, even if the callback fails.
         if (work is OutboxCallback callback && new OutboxStore(state).Find(callback.Id) is { } expired)
             new OutboxStore(state).Remove(expired);
+        work = work with { LastError = null };
         return work is StreamItem item ? item with { SubscribersAsOf = null } : work;
     }
 }

@@ -103,6 +103,7 @@ internal sealed class ReplicaMonitor(
             OldestWork = DescribeWaiting(_backlog?.OldestWork),
             OldestHeld = DescribeWaiting(_backlog?.OldestHeld),
             FailedWork = _backlog?.FailedWork.Kept is > 0 and var kept ? kept : null,
+            RetriedWork = _backlog?.RetriedWork,
             StreamGaps = _backlog?.FailedWork.Gaps is > 0 and var gaps ? gaps : null,
             OldestRequest = DescribeWaiting(_backlog?.OldestRequest),
             UnindexedGrains = _backlog?.UnindexedGrains is > 0 and var unindexed ? unindexed : null,

@@ -81,6 +81,8 @@ internal sealed class ReplicatedGrainService
 
     public FailedWorkCount FailedWork => Feature<WorkBacklog>().Failed;
 
+    public string? RetriedWork => Feature<WorkBacklog>().Retried;
+
     public WaitingWork? OldestRequest => Feature<OutboxBacklog>().Oldest;
 
     public long UnindexedGrains => Feature<IndexBacklog>().Unindexed;

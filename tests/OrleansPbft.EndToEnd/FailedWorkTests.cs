@@ -18,15 +18,18 @@ public sealed class FailedWorkTests : IDisposable
             Task Pay(int cents);
             [OneWay] Task Receive(int cents);
             Task<int> Open();
+            Task ReceiveLater();
         }
 
-        public sealed class Purse : ReplicatedGrain, IPurse
+        public sealed class Purse : ReplicatedGrain, IPurse, IRemindable
         {
             private int _cents;
             private bool _isOpen;
 
             public Task Pay(int cents) => GrainFactory.GetGrain<IPurse>("bob").Receive(cents);
             public Task Receive(int cents) => _isOpen ? Task.FromResult(_cents += cents) : throw new InvalidOperationException("Not open.");
+            public Task ReceiveLater() => RegisterOrUpdateReminder("interest", TimeSpan.Zero, Timeout.InfiniteTimeSpan);
+            public Task ReceiveReminder(string name, TickStatus status) => Receive(1);
             public Task<int> Open() { _isOpen = true; return Task.FromResult(_cents); }
         }
         """;
@@ -81,6 +84,21 @@ public sealed class FailedWorkTests : IDisposable
             40,
             (await AskAsync(0, folders[0], "call", "Purse", "bob", "Open")).GetProperty("result").GetInt32()
         );
+
+        await AskAsync(0, folders[0], "call", "Purse", "eve", "ReceiveLater");
+        await Poll.UntilNoneAsync(async () =>
+            (await Federation.RunAsync(["--config", folders[1], "doctor"])).Output is var report
+            && report.Contains("The reminder Purse/eve.interest: Not open.", StringComparison.Ordinal)
+                ? null
+                : report
+        );
+        await federation.SettledAsync();
+        Assert.Matches(
+            @"Purse/eve.ReceiveReminder\s+The reminder Purse/eve.interest is tried again at .*\s+Not open\.",
+            (await Federation.RunAsync(["--config", folders[1], "grains", "failed", "list"])).Output
+        );
+        await AskAsync(1, folders[1], "grains", "failed", "retry", "--all");
+        await AskAsync(3, folders[1], "grains", "failed", "discard", "--all");
     }
 
     private static async Task<JsonElement> AskAsync(int expectedExitCode, string folder, params string[] command)

@@ -88,6 +88,12 @@ public sealed record ReplicaHealthDocument(
     double? FullBatchVoteSeconds = null
 )
 {
+    /// <summary>
+    /// Names some scheduled work that has failed and is tried again, with its last error. Null if there is none. Only
+    /// members of the cluster can see the name and the error.
+    /// </summary>
+    public string? RetriedWork { get; init; }
+
     /// <summary>The other replicas, in the order of their ids.</summary>
     public IReadOnlyList<PeerHealthDocument> Peers
     {

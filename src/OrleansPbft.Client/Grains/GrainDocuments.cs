@@ -124,6 +124,9 @@ internal interface IBacklogSource
     /// <summary>Thread-safe.</summary>
     FailedWorkCount FailedWork { get; }
 
+    /// <summary>Names some work that has failed and is tried again, with its error; null for none. Thread-safe.</summary>
+    string? RetriedWork { get; }
+
     /// <summary>The oldest unanswered request of the outbox; null for none. Thread-safe.</summary>
     WaitingWork? OldestRequest { get; }
 

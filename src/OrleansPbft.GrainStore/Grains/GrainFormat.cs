@@ -42,6 +42,9 @@ internal readonly record struct GrainFormat(int Version)
     /// <summary>A stream item stays stored if its error handler changes nothing.</summary>
     public bool KeepsUnhandledItems => IsFrom(3);
 
+    /// <summary>Work that is tried again keeps its last error, and is listed.</summary>
+    public bool ListsRetries => IsFrom(3);
+
     public static GrainFormat Of(ProtocolOptions options) => new(options.FormatVersion);
 
     /// <summary>That of a batch. A local cluster replays earlier batches with their own version.</summary>

@@ -66,16 +66,23 @@ internal sealed class HeldWork(ServiceState state)
     public static RowKind[] Rows =>
         [new(Heads, OnImport.Rebuild), new(BuildKey, OnImport.Rebuild), new(WakeKey, OnImport.Rebuild)];
 
-    /// <summary>The oldest of the first heads; null if no work is held.</summary>
-    public WaitingWork? Oldest =>
-        state
-            .Range(HeldHead.Format, Heads)
-            .Take(MaxComparedHeads)
-            .Select(static entry => new WaitingWork(
-                $"{GrainPath.OfPrefix(entry.Key[Heads.Length..])}.{entry.Value.Method} waits for {entry.Value.Cause}",
-                entry.Value.Since
-            ))
-            .MinBy(static waiting => waiting.Since);
+    /// <summary>The oldest of the first heads, with its last error; null if no work is held.</summary>
+    public WaitingWork? Oldest
+    {
+        get
+        {
+            var heads = state.Range(HeldHead.Format, Heads).Take(MaxComparedHeads).ToArray();
+            if (heads is [])
+                return null;
+            var (key, head) = heads.MinBy(static entry => entry.Value.Since);
+            var error = state.GetExisting(ScheduledWork.Format, head.Row, "held work is stored").LastError;
+            return new(
+                $"{GrainPath.OfPrefix(key[Heads.Length..])}.{head.Method} waits for {head.Cause}"
+                    + (error is null ? "" : $" ({error})"),
+                head.Since
+            );
+        }
+    }
 
     public bool IsWaking => state.Contains(WakeKey);
 

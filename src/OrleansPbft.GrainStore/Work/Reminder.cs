@@ -32,6 +32,7 @@ internal sealed record Reminder(
         && Failures >= 0
         && Postponements >= 0
         && Hold is null or { Cause.Length: <= MaxErrorChars, Attempts: >= 0 }
+        && LastError is null or { Length: <= MaxErrorChars }
         && (Origin is null || WorkOrigin.Parse(Origin) is not null)
         && First >= 0
         && Due >= First

@@ -50,6 +50,13 @@ internal closed record ScheduledWork(string Grain, string Key, string Name, long
     /// <summary>Null unless the work is held.</summary>
     public Hold? Hold { get; init; }
 
+    /// <summary>Why the last attempt has failed, for <see cref="RetriedWork"/>; otherwise null.</summary>
+    public string? LastError { get; init; }
+
+    /// <summary>Returns the work with a <see cref="LastError"/>, if the format stores one.</summary>
+    public ScheduledWork WithError(string error, GrainFormat format) =>
+        format.ListsRetries ? this with { LastError = error } : this;
+
     /// <summary>Returns the work to try again after it could not run for a cause that will pass.</summary>
     public ScheduledWork Held(string cause, Instant now) =>
         BackOff(now, Hold?.Attempts ?? 0) with

@@ -8,6 +8,7 @@ internal sealed class WorkBacklog(ServiceState state) : BatchFeature
     private volatile WaitingWork? _oldest;
     private volatile WaitingWork? _oldestHeld;
     private volatile FailedWorkCount _failed = new(0, 0);
+    private volatile string? _retried;
 
     public WaitingWork? Oldest => _oldest;
 
@@ -16,8 +17,14 @@ internal sealed class WorkBacklog(ServiceState state) : BatchFeature
 
     public FailedWorkCount Failed => _failed;
 
-    public override void OnRestored() =>
-        (_oldest, _oldestHeld, _failed) = (_scheduled.Oldest, _held.Oldest, new FailedWorkStore(state).Count);
+    /// <inheritdoc cref="IBacklogSource.RetriedWork"/>
+    public string? Retried => _retried;
+
+    public override void OnRestored()
+    {
+        (_oldest, _oldestHeld) = (_scheduled.Oldest, _held.Oldest);
+        (_failed, _retried) = (new FailedWorkStore(state).Count, new RetriedWork(state).Example);
+    }
 
     public override OperationEffects EndBatch(OperationEffects effects, Instant now)
     {

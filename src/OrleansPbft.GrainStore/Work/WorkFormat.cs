@@ -16,6 +16,7 @@ internal static class WorkFormat
         var postponements = c.Of("postponements"u8, r?.Postponements, Presence.Optional);
         var waitingSince = c.Of("waitingSince"u8, r?.WaitingSince, Formats.Int64OrNull, Presence.Optional);
         var hold = c.Of("hold"u8, r?.Hold, Presence.Optional);
+        var lastError = c.Of("lastError"u8, r?.LastError, Presence.Added);
         var work = kind switch
         {
             Reminder.Kind => Map(ref c, head, r as Reminder),
@@ -31,6 +32,7 @@ internal static class WorkFormat
                 Postponements = postponements,
                 WaitingSince = waitingSince,
                 Hold = hold,
+                LastError = lastError,
             };
     }
 

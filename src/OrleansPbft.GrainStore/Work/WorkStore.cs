@@ -145,6 +145,12 @@ internal sealed class WorkStore(ServiceState state)
     public void Take(ScheduledWork work, Instant now)
     {
         Invariant.RequireAtMost(work.Due, now.Microseconds, "work runs only when it is due");
+        TakeEarly(work, now);
+    }
+
+    /// <summary>Like <see cref="Take"/>, for listed work that need not be due.</summary>
+    public void TakeEarly(ScheduledWork work, Instant now)
+    {
         var prefix = PrefixOf(work);
         Delete(prefix, work);
         if (FindFirst(prefix) is { } next)
@@ -161,10 +167,10 @@ internal sealed class WorkStore(ServiceState state)
     }
 
     /// <summary>Moves postponed work to a later time, because the replicas have again not agreed on it.</summary>
-    public void PostponeAgain(ScheduledWork work, Instant now)
+    public void PostponeAgain(ScheduledWork work, ScheduledWork later)
     {
         Delete(ByTime, work);
-        Add(work.Postponed(now));
+        Add(later);
         Unlist(work); // last, because a probation ends when no postponed work is listed
     }
 
@@ -316,6 +322,7 @@ internal sealed class WorkStore(ServiceState state)
         state.Put(AgeKeyOf(work), $"{work.Grain}.{work.Method}");
         if (work.Hold is { } hold)
             state.Put(HeadKeyOf(work), new HeldHead(row, work.Method, hold.Cause, work.WaitingSince ?? work.Due));
+        new RetriedWork(state).OnListed(work, row);
     }
 
     private void Unlist(ScheduledWork work)
@@ -325,5 +332,6 @@ internal sealed class WorkStore(ServiceState state)
         state.DeleteExisting(AgeKeyOf(work), "the work in a lane is indexed by its age");
         if (work.Hold is not null)
             state.DeleteExisting(HeadKeyOf(work), "held work in a lane is indexed by its grain");
+        new RetriedWork(state).OnUnlisted(work);
     }
 }

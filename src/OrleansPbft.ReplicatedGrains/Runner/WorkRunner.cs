@@ -59,8 +59,9 @@ internal sealed class WorkRunner(GrainRunner runner)
             _state.RollbackTo(savepoint); // reading arguments may have run constructors
             call.Reset(effects);
             call.Steps += GrainPrices.StepsPerFailure;
-            var state = Decide(taken, cause, ordered.OnFailed(failure));
-            Store(scheduler, taken, state);
+            var error = ordered.OnFailed(failure);
+            var state = Decide(taken, cause, error);
+            Store(scheduler, taken with { Work = work.WithError(error, call.Format) }, state);
             // An index or a migration that is under way is not a fault, and a failed one is reported separately.
             if (ordered.WaitsFor is null)
                 runner.Observer?.OnFailed(work.Title() + Describe(state), failure);
@@ -84,7 +85,7 @@ internal sealed class WorkRunner(GrainRunner runner)
                 ? new WorkState.HeldForGrain(cause, $"{grain}")
                 : new WorkState.Held(cause);
         if (work.AfterFailure(taken.Call.Ordered!.Context.Timestamp, error) is { } next)
-            return new WorkState.Retried(next);
+            return new WorkState.Retried(next is StreamItem ? next : next.WithError(error, taken.Call.Format));
         if (!taken.Call.Format.KeepsWork)
             return new WorkState.GivenUp(Report: null);
 

@@ -170,27 +170,43 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
 
     /// <summary>
     /// Runs the failed one-way calls and stream items again, the oldest first, as <c>pbft grains failed retry --all</c>
-    /// does. The work that they schedule waits for <see cref="RunScheduledWork"/>.
+    /// does. Then runs the reminders and other work that wait for their next attempt. The work that they schedule waits
+    /// for <see cref="RunScheduledWork"/>.
     /// </summary>
     /// <returns>How many have run.</returns>
     /// <exception cref="PbftOperationException">Some have failed again, and stay stored. The rest has still run.</exception>
     public int RetryFailedWork()
     {
-        var kept = Array.FindAll(ListFailedWork(), static failed => failed.Missed == 0);
-        (OperationResult Result, Exception? Thrown)? first = null;
-        foreach (var failed in kept)
+        WorkDecision[] decisions;
+        lock (_gate)
+            decisions =
+            [
+                .. from failed in ListFailedWork()
+                where failed.Missed == 0
+                select new WorkDecision(Members[0], failed.Id, Discards: false),
+                .. from work in new RetriedWork(Values).After("")
+                select new WorkDecision(Members[0], default, Discards: false) { Retried = RetriedWork.IdOf(work) },
+            ];
+        (PbftOperationException Refusal, Exception? Thrown)? first = null;
+        var count = 0;
+        foreach (var decision in decisions)
         {
-            if (Decide(new(Members[0], failed.Id, Discards: false)) is { Status: not ExecutionStatus.Done } result)
-                first ??= (result, LastFailure);
+            var result = Decide(decision);
+            if (result.Status != ExecutionStatus.Done)
+                first ??= (
+                    new(result.Status, GrainClient.SplitDetails(Encoding.UTF8.GetString(result.Data.Span)).Message),
+                    LastFailure
+                );
+            else if (ServiceJson.Decode<int?>(result.Data.Span) is { } answer)
+            {
+                count++;
+                if (answer == WorkDecision.StillFails)
+                    first ??= (new(ExecutionStatus.Rejected, WorkDecision.StillFailsText), LastFailure);
+            }
         }
 
         LastFailure = first?.Thrown?.InnerException;
-        if (first is var (refusal, _))
-            throw new PbftOperationException(
-                refusal.Status,
-                GrainClient.SplitDetails(Encoding.UTF8.GetString(refusal.Data.Span)).Message
-            );
-        return kept.Length;
+        return first is var (refusal, _) ? throw refusal : count;
     }
 
     /// <summary>Discards the failed one-way calls and stream items, and the gaps of subscriptions, as all members would.</summary>

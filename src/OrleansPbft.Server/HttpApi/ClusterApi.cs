@@ -126,6 +126,7 @@ internal static class ClusterApi
                     Divergence = health.Divergence is { } found ? found with { Names = null } : null,
                     OldestWork = health.OldestWork is { } work ? work with { Name = null } : null,
                     OldestHeld = health.OldestHeld is { } held ? held with { Name = null } : null,
+                    RetriedWork = health.RetriedWork is null ? null : "Only members can see its name and its error.",
                     OldestRequest = health.OldestRequest is { } request ? request with { Name = null } : null,
                     CallProblems =
                     [

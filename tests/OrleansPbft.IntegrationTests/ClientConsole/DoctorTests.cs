@@ -372,6 +372,8 @@ public sealed class DoctorTests
     [InlineData("grains-unmigrated", 2, "migration or purge has failed: 2.")]
     [InlineData("work-failed", 0, null)]
     [InlineData("work-failed", 2, "have failed, and are kept: 2.")]
+    [InlineData("work-retried", 0, null)]
+    [InlineData("work-retried", 2, "is tried again. The reminder Month/2.close: Closed.")]
     [InlineData("stream-gaps", 0, null)]
     [InlineData("stream-gaps", 2, "no room to keep those: 2.")]
     public void The_median_number_of_failed_grains_is_reported(string code, int count, string? cause)
@@ -388,6 +390,8 @@ public sealed class DoctorTests
                     UnindexedGrains = code is "grains-unindexed" ? grains : null,
                     UnmigratedGrains = code is "grains-unmigrated" ? grains : null,
                     FailedWork = code is "work-failed" ? grains : null,
+                    RetriedWork =
+                        code is "work-retried" && grains > 0 ? $"The reminder Month/{grains}.close: Closed." : null,
                     StreamGaps = code is "stream-gaps" ? grains : null,
                 },
             };

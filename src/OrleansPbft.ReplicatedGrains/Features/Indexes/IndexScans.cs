@@ -15,7 +15,8 @@ internal static class IndexScans
         )
         {
             store.Save(store.Status with { State = IndexState.Paused });
-            new WorkStore(state).Add(fill.AfterFailure(transaction.Timestamp, error: ""));
+            var error = transaction.IsStateFull ? "The state is full." : "The class would misread its stored data.";
+            new WorkStore(state).Add(fill.AfterFailure(transaction.Timestamp, error).WithError(error, call.Format));
             return;
         }
 

@@ -47,8 +47,18 @@ internal sealed class MigrationSlice(MigrationScan scan)
             {
                 WaitingSince = null,
             };
+        if (next is null && progress is { IsScanning: false, Failed: > 0 } && transaction.Format.ListsRetries)
+            successor = successor with { LastError = DescribeFailure(state, progress) };
         if (next is not null || progress.Failed > 0)
             new WorkStore(state).Add(successor);
+    }
+
+    private string DescribeFailure(ServiceState state, MigrationProgress progress)
+    {
+        var key = state.Keys(progress.Failures).First();
+        var error = state.Get(MigrationFailure.Format, progress.Failures + key)!.Error;
+        var others = progress.Failed > 1 ? $", like {Removal.DescribeCount(progress.Failed - 1, "other grain")}" : "";
+        return FailureText.Shorten($"{scan.Grain}/{key} has failed{others}. {error}", ScheduledWork.MaxErrorChars);
     }
 
     /// <param name="keys">The first keys that are left. One more than the slice may visit.</param>

@@ -27,6 +27,9 @@ public interface IKeptPurse : IReplicatedGrain, IGrainWithStringKey
     [AllowAnonymous]
     Task Close();
 
+    [AllowAnonymous]
+    Task ReceiveLater(int cents);
+
     [OneWay, GrainsOnly]
     Task Receive(int cents);
 
@@ -229,7 +232,7 @@ public sealed class FailedWorkTests
     [AllowRead(GrainData.State | GrainData.History)]
     [AllowSubscribers(typeof(IKeptPurse))]
     [ImplicitStreamSubscription("implicit")]
-    internal sealed class KeptPurse : ReplicatedGrain, IKeptPurse, IStreamSubscriptionObserver
+    internal sealed class KeptPurse : ReplicatedGrain, IKeptPurse, IStreamSubscriptionObserver, IRemindable
     {
         private readonly List<string> _log = [];
         private bool _isFrozen;
@@ -262,6 +265,11 @@ public sealed class FailedWorkTests
         public Task Receive(int cents) => OnItem($"{cents}", token: null);
 
         public Task ReceiveFromTeller(int cents) => Receive(cents);
+
+        public Task ReceiveLater(int cents) =>
+            RegisterOrUpdateReminder($"{cents}", TimeSpan.Zero, Timeout.InfiniteTimeSpan);
+
+        public Task ReceiveReminder(string reminderName, TickStatus status) => OnItem(reminderName, token: null);
 
         public Task<string> Log() => Task.FromResult(string.Join(' ', _log));
 

@@ -80,6 +80,35 @@ public sealed class FailedWorkApiTests
         Assert.Equal("40", await bob.Log());
         await Poll.UntilAsync(() => Measure(host, "pbft.scheduled.failed") is [0, 0, 0, 0]);
 
+        // Failing reminders follow the failed work, also on a further page.
+        await bob.Freeze(true);
+        await ada.Pay("bob", 50);
+        await Task.WhenAll(Enumerable.Range(1, FailedWorkPage.Size + 1).Select(bob.ReceiveLater));
+        await Poll.UntilNoneAsync(async () =>
+            (work = await ListAsync()).Length == FailedWorkPage.Size + 2 ? null : $"{work.Length} have failed."
+        );
+        var reminder = work[^1];
+        var kept = Assert.Single(await PostAsync(FailedWorkRequest.DiscardPath, reminder.Id));
+        var failedAgain = Assert.Single(await PostAsync(FailedWorkRequest.RetryPath, reminder.Id));
+
+        Assert.Equal(work.Length, work.DistinctBy(static one => one.Id).Count());
+        Assert.Equal(("Receive", null), (work[0].Method, work[0].NextAttempt));
+        Assert.Equal(
+            ("bob", "ReceiveReminder", "The purse is frozen."),
+            (reminder.Key, reminder.Method, reminder.Error)
+        );
+        Assert.Contains("cannot be discarded", kept.Error, StringComparison.Ordinal);
+        Assert.Equal("KeptPurse.ReceiveReminder has failed again. The purse is frozen.", failedAgain.Error);
+
+        async Task<FailedWorkDocument[]> ListAsync()
+        {
+            var page = (await http.GetFromJsonAsync<FailedWorkPage>(FailedWorkPage.Path, Cancelled))!;
+            var rest = page.Next is null
+                ? null
+                : await http.GetFromJsonAsync<FailedWorkPage>($"{FailedWorkPage.Path}?after={page.Next}", Cancelled);
+            return [.. page.Work, .. rest?.Work ?? []];
+        }
+
         async Task<FailedWorkResult[]> PostAsync(string path, params string[] ids)
         {
             using var response = await http.PostAsJsonAsync(path, new FailedWorkRequest(ids), Cancelled);
