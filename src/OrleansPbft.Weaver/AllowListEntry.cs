@@ -29,6 +29,9 @@ internal sealed class AllowListEntry(IReadOnlyList<string> types, string[] words
 
     public bool Has(string term) => Terms.Any(candidate => candidate.Name == term);
 
+    public AllowListEntry Without(string term) =>
+        new(types, [.. Terms.Where(other => other.Name != term).Select(static other => $"{other}")]);
+
     private static bool IsRule(string word) => word.StartsWith("PBFT", StringComparison.Ordinal);
 }
 

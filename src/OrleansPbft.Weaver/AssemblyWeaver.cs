@@ -41,6 +41,15 @@ internal static class AssemblyWeaver
         if (!declaresGrains && !options.IsGrainLibrary)
             return [];
 
+        // The counters restore the depth and charge for an exception in the catch block of a state machine.
+        if (module.UserTypes().SelectMany(static type => type.Methods).FirstOrDefault(IsRuntimeAsync) is { } method)
+        {
+            var map = new SourceMap(module, options.Sources);
+            var message =
+                $"Remove runtime-async=on from the <Features> of the project {module.Assembly.Name.Name}. The build can count the work of an async method, such as '{Rules.NameOf(method)}', only in a state machine. Projects that have no grains and are not woven may keep the feature.";
+            return [new(map.Find(method) ?? map.Assembly, Rules.Uncounted, message)];
+        }
+
         try
         {
             if (LineEnds.Normalize(module, options))
@@ -86,6 +95,11 @@ internal static class AssemblyWeaver
         module.Write(options.Assembly, new() { WriteSymbols = module.HasSymbols, StrongNameKeyBlob = key });
         return diagnostics;
     }
+
+    private static bool IsRuntimeAsync(MethodDefinition method) =>
+        ((System.Reflection.MethodImplAttributes)method.ImplAttributes).HasFlag(
+            System.Reflection.MethodImplAttributes.Async
+        );
 
     private static bool IsRewritten(string assembly)
     {

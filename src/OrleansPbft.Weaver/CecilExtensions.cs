@@ -39,7 +39,8 @@ internal static class CecilExtensions
             && method.DeclaringType.Properties.Any(property =>
                 (property.GetMethod == method || property.SetMethod == method) && property.IsTrusted()
             )
-        );
+        )
+        || (member is MethodDefinition accessor && ExtensionProperties.Find(accessor)?.IsMarkedTrusted() == true);
 
     public static bool IsTrusted(this ModuleDefinition module) =>
         ((References)module.AssemblyResolver).Trusted.Contains(module.Assembly.Name.Name);
@@ -94,6 +95,28 @@ internal static class CecilExtensions
 
     public static IEnumerable<FieldDefinition> InstanceFields(this TypeDefinition type) =>
         type.Fields.Where(static field => !field.IsStatic);
+
+    /// <summary>The types of the values in an instance field. The <c>object</c> field of a union holds its cases.</summary>
+    public static IEnumerable<TypeReference> HeldTypes(this FieldDefinition field)
+    {
+        var owner = field.DeclaringType;
+        if (field.FieldType.MetadataType != MetadataType.Object || !owner.Has("UnionAttribute"))
+            return [field.FieldType];
+
+        // A hand-written union may declare its cases by the factory methods of a nested interface.
+        return owner
+            .Methods.Where(static method => method.IsConstructor)
+            .Concat(
+                owner
+                    .NestedTypes.Where(static nested => nested.Name == "IUnionMembers")
+                    .SelectMany(static members => members.Methods)
+                    .Where(static method => method.Name == "Create")
+            )
+            .Where(static method => method is { IsPublic: true, Parameters.Count: 1 })
+            .Select(static method => method.Parameters[0].ParameterType)
+            .Select(static type => type is ByReferenceType reference ? reference.ElementType : type)
+            .DefaultIfEmpty(field.FieldType);
+    }
 
     public static IList<TypeReference> TypeArguments(this MemberReference member) =>
         member is IGenericInstance generic ? generic.GenericArguments : Array.Empty<TypeReference>();

@@ -54,6 +54,7 @@ internal static class GrainPrices
     public const int StepsPerException = 500;
     public const int StepsPerSlowMethod = 1000;
     public const int StepsPerDateText = 100;
+    public const int StepsPerExactRounding = 100;
     public const int StepsPerRegexSearch = 50;
     public const int StepsPerRegexInputChar = 2;
     public const int StepsPerRegexPatternChar = 20;

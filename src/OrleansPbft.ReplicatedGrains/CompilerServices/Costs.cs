@@ -146,6 +146,9 @@ public static class Costs
     /// <summary>Charges for a method that takes a few microseconds, whatever its arguments.</summary>
     public static void Slow() => GrainMeter.Charge(GrainPrices.StepsPerSlowMethod);
 
+    /// <summary>Charges for rounding a binary fraction. Beyond 15 digits, .NET may compute with big integers.</summary>
+    public static void Round(long digits) => GrainMeter.Charge(digits > 15 ? GrainPrices.StepsPerExactRounding : 0);
+
     /// <summary>Charges for raising a big integer to a power.</summary>
     public static void Power(BigInteger value, long exponent)
     {

@@ -222,5 +222,7 @@ internal sealed class FieldRules(TypeHierarchy types)
                 || TypeHierarchy.HeldArgumentsOf(type.BaseType, []).All(argument => IsImmutable(argument, assumed))
             )
             && type.InstanceFields()
-                .All(field => (field.IsInitOnly || type.IsValueType) && IsImmutable(field.FieldType, assumed));
+                .All(field =>
+                    (field.IsInitOnly || type.IsValueType) && field.HeldTypes().All(held => IsImmutable(held, assumed))
+                );
 }

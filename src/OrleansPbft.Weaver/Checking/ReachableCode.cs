@@ -80,7 +80,7 @@ internal sealed class ReachableCode(TypeHierarchy types)
                 Add(constructor, origin);
             foreach (var ancestor in types.AncestorsOf(type).Where(static owner => !owner.Module.IsPlatform()))
             {
-                var fields = ancestor.InstanceFields().Select(static field => field.FieldType);
+                var fields = ancestor.InstanceFields().SelectMany(CecilExtensions.HeldTypes);
                 foreach (var part in fields.Concat(ancestor.BaseType?.TypeArguments() ?? []))
                     AddData(part, origin);
             }
@@ -109,7 +109,19 @@ internal sealed class ReachableCode(TypeHierarchy types)
             : null;
 
     /// <summary>Adds the members that System.Text.Json calls on a type, and on the types of its fields.</summary>
-    public void AddJsonType(TypeReference data, Origin origin) => AddReflected(data, IsCalledBySerializer, origin);
+    public void AddJsonType(TypeReference data, Origin origin)
+    {
+        AddReflected(data, IsCalledBySerializer, origin);
+        var helpers =
+            from owner in types.HeldBy([data]).SelectMany(types.ClassesOf)
+            from member in owner.Properties.Concat<ICustomAttributeProvider>(owner.Fields).Append(owner)
+            from attribute in member.CustomAttributes
+            from helper in HelpersOf(attribute)
+            from method in types.ClassesOf(helper).SelectMany(static type => type.Methods)
+            select method;
+        foreach (var method in helpers)
+            Add(method, origin);
+    }
 
     /// <summary>
     /// True for a constructor that the deserializer may run to get defaults for members that its input lacks: one
@@ -126,6 +138,17 @@ internal sealed class ReachableCode(TypeHierarchy types)
 
     private static IEnumerable<string> NamesOf(MethodDefinition method) =>
         method.Parameters.Select(static parameter => parameter.Name);
+
+    /// <summary>The classifier or the naming policy of the application that an attribute gives to System.Text.Json.</summary>
+    private IEnumerable<TypeDefinition> HelpersOf(CustomAttribute attribute) =>
+        attribute.AttributeType.Name is "JsonUnionAttribute" or "JsonPolymorphicAttribute"
+            ? attribute
+                .Properties.Select(static named => named.Argument.Value)
+                .OfType<TypeReference>()
+                .SelectMany(CecilExtensions.UserParts)
+            : attribute
+                .AttributeType.UserParts()
+                .Where(type => types.Inherits(type, "System.Text.Json.Serialization.JsonNamingPolicyAttribute"));
 
     private static bool IsCalledBySerializer(MethodDefinition method) =>
         !method.IsStatic

@@ -27,7 +27,9 @@ internal sealed class SourceMap(ModuleDefinition module, IReadOnlyList<string> f
     public SourceLocation Find(TypeDefinition type)
     {
         var statement = type.Methods.Select(method => Find(method)).FirstOrDefault(static found => found is not null);
-        var declaration = new Regex($@"\b(class|enum|interface|record|struct)\s+{Regex.Escape(type.PlainName())}\b");
+        var declaration = new Regex(
+            $@"\b(class|enum|interface|record|struct|union)\s+{Regex.Escape(type.PlainName())}\b"
+        );
         foreach (var file in files.OrderByDescending(file => file == statement?.File).Where(File.Exists))
         {
             foreach (var (index, line) in File.ReadLines(file).Index())

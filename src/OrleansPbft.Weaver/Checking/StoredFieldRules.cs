@@ -150,7 +150,8 @@ internal sealed class StoredFieldRules
         return equals.TrueForAll(static method => method.Has("CompilerGeneratedAttribute"))
             && classes
                 .SelectMany(static owner => owner.InstanceFields())
-                .Any(static field => HasCollection(field.FieldType));
+                .SelectMany(CecilExtensions.HeldTypes)
+                .Any(HasCollection);
 
         static bool HasCollection(TypeReference member) =>
             member.IsArray

@@ -69,7 +69,7 @@ internal sealed class TypeHierarchy(ModuleDefinition project)
                 foreach (var owner in ClassesOf(type))
                 {
                     var fields = owner.InstanceFields().Where(static field => !field.IsNotSerialized);
-                    var parts = fields.Select(static field => field.FieldType);
+                    var parts = fields.SelectMany(CecilExtensions.HeldTypes);
                     foreach (var part in parts.Concat(HeldArgumentsOf(owner.BaseType, [])))
                         pending.Push(part);
                 }
@@ -119,7 +119,7 @@ internal sealed class TypeHierarchy(ModuleDefinition project)
                 : type.TypeArguments();
         var held = definition
             .InstanceFields()
-            .Select(static field => field.FieldType)
+            .SelectMany(CecilExtensions.HeldTypes)
             .Append(definition.BaseType)
             .SelectMany(PositionsIn);
         return held.Distinct().Select(position => type.TypeArguments()[position]);

@@ -49,19 +49,21 @@ internal sealed class UnwovenCode(ModuleDefinition project, TypeHierarchy types,
             .CalleesOf(method, callee => Contains(callee) && !callee.IsStaticConstructor())
             .Contains(method)
             ? "is recursive"
-            : method.Body.Instructions.Select(FindReason).FirstOrDefault(static reason => reason is not null);
+            : method
+                .Body.Instructions.Select(instruction => FindReason(method, instruction))
+                .FirstOrDefault(static reason => reason is not null);
         return reason is null
             ? null
             : new(Rules.Uncounted, $"'{Rules.NameOf(method)}' {reason}, which the build cannot count.");
     }
 
-    private string? FindReason(Instruction instruction) =>
+    private string? FindReason(MethodDefinition method, Instruction instruction) =>
         instruction switch
         {
             _ when instruction.Targets().Any(target => target.Offset <= instruction.Offset) => "has a loop",
             { OpCode.Code: Code.Newarr or Code.Localloc }
             or { Operand: MethodReference { DeclaringType.IsArray: true, Name: ".ctor" } } => "makes an array",
-            { Operand: MethodReference called } when CallPlan.Of(instruction, runtime) is not null =>
+            { Operand: MethodReference called } when CallPlan.Of(instruction, runtime, method) is not null =>
                 $"calls {Rules.NameOf(called)}",
             { OpCode.Code: Code.Callvirt or Code.Ldvirtftn, Operand: MethodReference called }
                 when called.Resolve() is { IsVirtual: true, IsFinal: false } =>
@@ -83,7 +85,8 @@ internal sealed class UnwovenCode(ModuleDefinition project, TypeHierarchy types,
 
         bool HoldsRecord(TypeDefinition type) =>
             type.InstanceFields()
-                .SelectMany(static field => field.FieldType.Parts())
+                .SelectMany(CecilExtensions.HeldTypes)
+                .SelectMany(CecilExtensions.Parts)
                 .Select(static part => part.Resolve())
                 .Any(part =>
                     part is not null

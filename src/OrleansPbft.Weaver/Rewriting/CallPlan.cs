@@ -10,6 +10,11 @@ namespace OrleansPbft.Weaver;
 /// </summary>
 internal sealed class CallPlan
 {
+    private const string Round = "round";
+
+    /// <summary>As in <c>Costs.Round</c>, which charges nothing up to here.</summary>
+    private const int MaxFreeDigits = 15;
+
     private CallPlan(
         MethodReference call,
         MethodDefinition original,
@@ -49,7 +54,8 @@ internal sealed class CallPlan
     public MethodDefinition? Replacement { get; }
 
     /// <summary>The plan for an instruction; null if it is not a call, or needs no change.</summary>
-    public static CallPlan? Of(Instruction instruction, RuntimeLibrary runtime)
+    /// <param name="user">The method that has the instruction; null to ignore which arguments are constants.</param>
+    public static CallPlan? Of(Instruction instruction, RuntimeLibrary runtime, MethodDefinition? user = null)
     {
         if (
             instruction.Operand is not MethodReference { DeclaringType: not ArrayType } call
@@ -60,6 +66,8 @@ internal sealed class CallPlan
             return null;
         if (!method.Module.IsPlatform() || ListedMembers.Find(method) is not { IsAllowed: true } entry)
             return null;
+        if (entry.Has(Round) && user is not null && HasFewDigits(user, instruction))
+            entry = entry.Without(Round);
         var constraint = instruction.Previous?.OpCode == OpCodes.Constrained ? instruction.Previous.Operand : null;
         return Of(call, method, entry, (TypeReference?)constraint, runtime);
     }
@@ -83,6 +91,13 @@ internal sealed class CallPlan
         string.Join(' ', Hooks)
         + (Overload is null ? "" : $" -> {ListedMembers.MemberOf(Overload)}")
         + (Replacement is null ? "" : $" -> {Replacement.DeclaringType.Name}.{Replacement.Name}");
+
+    /// <summary>True if a call rounds to a small constant, as nearly all do. It needs no hook, and keeps its digest.</summary>
+    private static bool HasFewDigits(MethodDefinition user, Instruction call) =>
+        !MethodGroups.IsMethodGroup(call)
+        && OperandStack
+            .ProducersOf(user, call, "digits")
+            .TrueForAll(static source => source is { OpCode.Code: Code.Ldc_I4, Operand: int and <= MaxFreeDigits });
 
     private static Argument[] ReceiverOf(MethodReference call, MethodDefinition method, TypeReference? constraint)
     {

@@ -84,7 +84,7 @@ internal sealed class ModuleRewriter(ModuleDefinition module, RuntimeLibrary run
                     OpCodes.Call,
                     module.ImportReference(getter).Instantiate(field.DeclaringType.TypeArguments())
                 );
-            else if (CallPlan.Of(instruction, runtime) is not { } plan)
+            else if (CallPlan.Of(instruction, runtime, method) is not { } plan)
                 continue;
             else if (!MethodGroups.IsMethodGroup(instruction))
                 new CallRewriter(method.Body, plan, runtime).Rewrite(instruction);

@@ -39,6 +39,12 @@ internal sealed partial class TestProject : IDisposable
     /// <summary>False to compile without symbols, beside a .pdb file that an earlier build has left.</summary>
     public bool HasSymbols { get; init; } = true;
 
+    /// <summary>True to compile async methods without state machines.</summary>
+    public bool IsRuntimeAsync { get; init; }
+
+    /// <summary>The assembly that <see cref="Check"/> writes.</summary>
+    public string Woven => Path.Combine(_folder.FullName, "Grains.dll");
+
     /// <summary>A grain with these statements in its method Run, and with these members.</summary>
     public static string Grain(string statements, string members = "") =>
         $$"""
@@ -80,7 +86,7 @@ internal sealed partial class TestProject : IDisposable
     {
         var context = new AssemblyLoadContext(null, isCollectible: true);
         var assemblies = _libraries
-            .Append(Path.Combine(_folder.FullName, "Grains.dll"))
+            .Append(Woven)
             .Select(path => context.LoadFromStream(new MemoryStream(File.ReadAllBytes(path))))
             .ToList();
         return assemblies[^1].GetType("Sample")!.GetMethod(method)!.CreateDelegate<Func<object>>();
@@ -106,11 +112,12 @@ internal sealed partial class TestProject : IDisposable
 
     private void Emit(string file, string assembly)
     {
+        var options = CSharpParseOptions.Default.WithFeatures(IsRuntimeAsync ? [new("runtime-async", "on")] : []);
         var compilation = CSharpCompilation.Create(
             Path.GetFileNameWithoutExtension(assembly),
             [
-                CSharpSyntaxTree.ParseText(File.ReadAllText(file), path: file, encoding: Encoding.UTF8),
-                CSharpSyntaxTree.ParseText(Usings, encoding: Encoding.UTF8),
+                CSharpSyntaxTree.ParseText(File.ReadAllText(file), options, path: file, encoding: Encoding.UTF8),
+                CSharpSyntaxTree.ParseText(Usings, options, encoding: Encoding.UTF8),
             ],
             [.. Metadata.Values, .. _libraries.Select(static path => MetadataReference.CreateFromFile(path))],
             new(OutputKind.DynamicallyLinkedLibrary, optimizationLevel: Optimization)
