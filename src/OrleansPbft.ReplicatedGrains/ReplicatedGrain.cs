@@ -305,7 +305,7 @@ public abstract class ReplicatedGrain : IGrainBase, IGrainInstance
     /// The event is too large or cannot be serialized, or the call is read-only.
     /// </exception>
     /// <exception cref="ArgumentNullException"><paramref name="event"/> is null.</exception>
-    /// <typeparam name="TEvent">The silo's OpenAPI document describes this type, and those derived from it.</typeparam>
+    /// <typeparam name="TEvent">The silo's OpenAPI document describes this type or its cases, and their derived types.</typeparam>
     protected void Publish<TEvent>(TEvent @event)
         where TEvent : notnull
     {

@@ -23,6 +23,9 @@ internal sealed class SchemaLine(SchemaKind kind, string key)
     /// <summary>Precedes the digest that stands for a long default.</summary>
     public const string DigestPrefix = "sha256:";
 
+    /// <summary>The <see cref="Bases"/> of a union. No class has this name, because it begins in lower case.</summary>
+    public const string UnionBase = "union";
+
     private const int Indent = 2;
 
     private static readonly string[] Order =
@@ -114,6 +117,9 @@ internal sealed class SchemaLine(SchemaKind kind, string key)
 
     /// <summary>The type of a class or an enum, a parameter, or a member's <c>DefaultProbe</c>; null if the line was parsed.</summary>
     public object? Source { get; init; }
+
+    /// <summary>True for the definition of a union, whose derived classes are its cases.</summary>
+    public bool IsUnion => Bases == UnionBase;
 
     /// <summary>True for a state or a durable collection.</summary>
     public bool IsFacet => kind is >= SchemaKind.State and <= SchemaKind.Dictionary;

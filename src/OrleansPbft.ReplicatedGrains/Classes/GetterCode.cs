@@ -22,6 +22,7 @@ internal sealed class GetterCode
     private readonly Dictionary<(Module, int Token), int> _others = []; // types and fields, likewise
     private readonly Dictionary<(Module, int Token), string> _storedKeys = [];
     private readonly HashSet<(string Name, Type Type)> _derived = []; // the stored discriminators
+    private readonly HashSet<(string Name, Type Type)> _cases = []; // those of unions
 
     public GetterCode(GrainClass grain, MethodInfo getter)
     {
@@ -32,6 +33,7 @@ internal sealed class GetterCode
             foreach (var member in ((codec as IObjectCodec)?.Members ?? (codec as FieldsCodec)?.Members)?.Members ?? [])
                 _storedKeys[IdOf(member.Field)] = member.StoredName;
             _derived.UnionWith((codec as IObjectCodec)?.Derived.Select(static one => (one.Name, one.Codec.Type)) ?? []);
+            _cases.UnionWith((codec as IUnionCodec)?.Cases.Select(static one => (one.Name, one.Type)) ?? []);
         }
 
         AddCall(getter);
@@ -57,17 +59,17 @@ internal sealed class GetterCode
         return string.Create(CultureInfo.InvariantCulture, $"#{_others[IdOf(member)]}");
     }
 
-    /// <summary>Tells a derived class or an interface from its siblings, by the stored names of its classes.</summary>
+    /// <summary>Tells a derived class, an interface or a union's case from its siblings, by their stored names.</summary>
     private string DiscriminatorsOf(Type type) =>
-        type.IsInterface || (type.BaseType is { } parent && IsFollowed(parent))
-            ? string.Join(
-                ',',
-                _derived
-                    .Where(one => one.Type.IsAssignableTo(type))
-                    .Select(static one => one.Name)
-                    .Order(StringComparer.Ordinal)
-            )
-            : "";
+        string.Join(
+            ',',
+            _derived
+                .Where(_ => type.IsInterface || (type.BaseType is { } parent && IsFollowed(parent)))
+                .Concat(_cases)
+                .Where(one => one.Type.IsAssignableTo(type))
+                .Select(static one => one.Name)
+                .Order(StringComparer.Ordinal)
+        );
 
     private string KeyOf(FieldInfo field)
     {
@@ -186,7 +188,7 @@ internal sealed class GetterCode
             : owner
                 .Assembly.GetTypes()
                 .Union(_grain.Type.Assembly.GetTypes())
-                .Where(owner.IsAssignableFrom)
+                .Where(type => type.IsAssignableTo(owner) || ClosedHierarchy.FindBase(type, owner) is not null)
                 .OrderBy(DiscriminatorsOf, StringComparer.Ordinal)
                 .ThenBy(static type => type.FullName, StringComparer.Ordinal);
         FollowVirtual(types, method.Name);

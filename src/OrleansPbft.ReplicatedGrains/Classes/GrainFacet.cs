@@ -87,7 +87,15 @@ internal sealed record GrainFacet(string Name, Codec Codec, FacetKind Kind, Type
             Problem =
                 @event == typeof(object) && applied is []
                     ? $"has no known type, because {state.Name} has no Apply method. Give the events a base class, and name it as the second type argument of ReplicatedJournaledGrain."
-                    : null,
+                : @event == typeof(object)
+                && applied
+                    .SelectMany(type => codecs.EventsOf(type))
+                    .Select(one => codecs.FindPlainCase(one.Type))
+                    .OfType<UnionCase>()
+                    .FirstOrDefault()
+                    is { } plain
+                    ? $"cannot keep the case {TypeNames.Describe(plain.Type)} of a union that {state.Name} applies. Put that case into a record."
+                : null,
         };
     }
 

@@ -10,7 +10,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </remarks>
 internal static class PublishedTypes
 {
-    /// <summary>Lists the declared classes and those derived from them, sorted by name.</summary>
+    /// <summary>Lists the declared classes, the cases of unions, and the classes derived from those, sorted by name.</summary>
     public static IEnumerable<Type> Of(GrainClass grain) =>
         TypeNames
             .AncestorsOf(grain.Type)
@@ -18,7 +18,9 @@ internal static class PublishedTypes
             .SelectMany(static ancestor => DeclaredIn(ancestor, ancestor.GenericTypeArguments))
             .Where(static declared => !declared.ContainsGenericParameters)
             .Distinct()
-            .SelectMany(declared => grain.Codecs.DerivedFrom(declared).Append(declared))
+            .SelectMany(declared => grain.Codecs.EventsOf(declared))
+            .Select(static one => one.Type)
+            .Where(type => !UnionCase.IsUnion(type) || grain.Codecs.FindPlainCase(type) is not null)
             .Where(type => !type.IsAbstract && grain.Codecs.Of(type).Problem is null)
             .Distinct()
             .OrderBy(KnownTypes.NameOf, StringComparer.Ordinal);

@@ -63,6 +63,8 @@ internal sealed class Upcasters
             || !IsEvent(method.ReturnType)
         )
             return $"it must be static, take one event of a class that is not abstract, and return an event. Both must derive from {TypeNames.Describe(root)}.";
+        if (UnionCase.IsUnion(method.ReturnType))
+            return "it returns a union. Return the class of the new event.";
         if (!_byOldClass.TryAdd(old, method))
             return $"{_byOldClass[old].Name} converts {old.Name} too. Keep one of them.";
 

@@ -5,7 +5,12 @@ internal sealed class EventJournal<TEvent>(GrainActivation activation, GrainFace
 {
     public TEvent this[int index] => Upcast((TEvent)Find(OrderedKey.Encode(index), isTracked: false)!.Value!);
 
-    public TEvent Upcast(TEvent @event) => (TEvent)Activation.Class.Upcasters.Apply(@event!);
+    /// <summary>Gives an event its current class, without a union around it.</summary>
+    public TEvent Upcast(TEvent @event) =>
+        (TEvent)
+            Activation.Class.Upcasters.Apply(
+                typeof(TEvent) == typeof(object) ? Activation.Class.Codecs.OpenEvent(@event!) : @event!
+            );
 
     public TEvent Copy(TEvent @event) => (TEvent)Activation.Copy(Codec, @event)!;
 

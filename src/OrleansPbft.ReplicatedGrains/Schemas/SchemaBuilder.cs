@@ -26,9 +26,14 @@ internal sealed class SchemaBuilder
     /// <summary>The name of a class or an enum, which has none of the signs of a <see cref="SchemaType"/>.</summary>
     private static string NameOf(Type type)
     {
+        if (type.IsAssignableTo(typeof(ICaseHolder)))
+            return string.Join('.', type.GenericTypeArguments.Select(NameOf));
         var name = TypeNames.Describe(type).Replace('<', '(').Replace('>', ')').Replace(',', ';').Replace('?', '*');
         return (char.IsAsciiLetterLower(name[0]) ? "@" : "") + name.Replace(" ", "", StringComparison.Ordinal);
     }
+
+    private static string? TupleNamesOf(TypeMember member) =>
+        TupleNamesOf(member.Parameter ?? (ICustomAttributeProvider)member.Field);
 
     private static string? TupleNamesOf(ICustomAttributeProvider? declaration) =>
         declaration?.GetCustomAttributes(typeof(TupleElementNamesAttribute), inherit: false)
@@ -54,7 +59,7 @@ internal sealed class SchemaBuilder
                 from part in parts
                 from member in (part.Codec as IObjectCodec)?.Members.Members ?? []
                 from owner in new[] { part.Path, NameOf(part.Codec.Type) }
-                select (owner + member.Step, TupleNamesOf(member.Field));
+                select (owner + member.Step, TupleNamesOf(member));
             foreach (var (path, names) in members.Prepend((start, TupleNamesOf(parameter))))
             {
                 if (names is not null)
@@ -232,7 +237,10 @@ internal sealed class SchemaBuilder
         return new(SchemaKind.Class, key)
         {
             Name = NameOf(codec.Type),
-            Bases = bases is [] ? null : string.Join(',', bases),
+            Bases =
+                codec is IUnionCodec ? SchemaLine.UnionBase
+                : bases is [] ? null
+                : string.Join(',', bases),
             Source = codec.Type,
             Children =
             [
@@ -248,13 +256,18 @@ internal sealed class SchemaBuilder
                 Name = member.Declared,
                 Json = member.Name,
                 Type = TypeOf(child.Codec),
-                TupleNames = TupleNamesOf(member.Field),
+                TupleNames = TupleNamesOf(member),
                 // An abstract class gets its defaults from each derived class.
                 Source = codec.Type.IsAbstract ? null : new DefaultProbe(codec, member, child.Codec),
             };
 
-        SchemaLine DescribeDerived((string Name, IObjectCodec Codec) derived) =>
-            Declare(SchemaKind.Derived, derived.Name, NameOf(derived.Codec.Type), (Codec)derived.Codec);
+        SchemaLine DescribeDerived((string Name, IObjectCodec Codec) derived, int index) =>
+            Declare(
+                SchemaKind.Derived,
+                derived.Name,
+                NameOf((codec as IUnionCodec)?.Cases[index].Type ?? derived.Codec.Type),
+                (Codec)derived.Codec
+            );
     }
 
     private SchemaLine Declare(

@@ -290,7 +290,7 @@ internal sealed partial class SchemaComparison
             Risk(place, change);
         if (before is not null && after is not null)
         {
-            if (before.Kind == SchemaKind.Class != (after.Kind == SchemaKind.Class))
+            if (before.Kind == SchemaKind.Class != (after.Kind == SchemaKind.Class) || before.IsUnion != after.IsUnion)
                 Conflict(place, change);
             else if (_compared.Add((before, after, place.IsKey, place.IsMessage, place.IsJournal)))
                 CompareDefinitions(before, after, place);

@@ -19,11 +19,14 @@ internal sealed record Annotation(bool IsNeverNull, Annotation[] Parts)
 
     public Annotation this[int part] => part < Parts.Length ? Parts[part] : Unknown;
 
-    public static Annotation Of(ParameterInfo parameter)
+    public static Annotation Of(ParameterInfo parameter) => Of(parameter, Unknown);
+
+    /// <summary>Gets the annotation of a parameter of a type that has the annotation <paramref name="owner"/>.</summary>
+    public static Annotation Of(ParameterInfo parameter, Annotation owner)
     {
         var method = DefinitionOf((MethodBase)parameter.Member);
         var declared = method.GetParameters()[parameter.Position];
-        var read = Read(declared.ParameterType, FlagsOf(declared.CustomAttributes, method), arguments: Unknown);
+        var read = Read(declared.ParameterType, FlagsOf(declared.CustomAttributes, method), owner);
         return read with { IsNeverNull = read.IsNeverNull && !AdmitsNull(declared) };
     }
 
@@ -49,7 +52,8 @@ internal sealed record Annotation(bool IsNeverNull, Annotation[] Parts)
 
     public override string ToString() => $"{(IsNeverNull ? '!' : '?')}<{string.Concat<Annotation>(Parts)}>";
 
-    private static T DefinitionOf<T>(T member)
+    /// <summary>Gets a member of a generic type as it is declared, with type parameters.</summary>
+    public static T DefinitionOf<T>(T member)
         where T : MemberInfo =>
         member.DeclaringType!.IsConstructedGenericType
             ? (T)member.DeclaringType.GetGenericTypeDefinition().GetMemberWithSameMetadataDefinitionAs(member)

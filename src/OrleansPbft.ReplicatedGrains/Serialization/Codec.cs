@@ -69,6 +69,12 @@ internal abstract class Codec(Type type)
 
     protected CodecException Changed() => new($"would be changed by the type {TypeNames.Describe(Type)}.");
 
+    protected void RequireSupported()
+    {
+        if (Problem is { } problem)
+            throw new CodecException(problem);
+    }
+
     protected void Require(bool isValid)
     {
         if (!isValid)
@@ -102,6 +108,9 @@ internal abstract class Codec<T>(Type? type = null) : Codec(type ?? typeof(T))
         decoder.Allocate(TokenBytes + Bytes);
         return ReadValue(ref decoder);
     }
+
+    /// <summary>True for a struct that is written as null.</summary>
+    public virtual bool IsNull(T value) => false;
 
     /// <summary>Makes a deep copy. The result is meaningless if the copier has given up.</summary>
     public abstract T? Copy(ref ValueCopier copier, T? value);

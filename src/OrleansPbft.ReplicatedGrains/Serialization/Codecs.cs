@@ -82,9 +82,9 @@ internal sealed class Codecs
     /// <summary>Gets the codecs that also know the derived types which this assembly declares.</summary>
     public static Codecs For(Assembly assembly) => ByAssembly.GetValue(assembly, static assembly => new(assembly));
 
-    /// <summary>The type, unless it is abstract, and those that are <see cref="DerivedFrom"/> it.</summary>
+    /// <summary>The classes of a journal's events that can stand for a type.</summary>
     public IEnumerable<Type> ClassesFor(Type type) =>
-        DerivedFrom(type).Prepend(type).Where(one => !one.IsAbstract && Of(one) is IObjectCodec);
+        this.EventsOf(type).Select(static one => one.Type).Where(one => Of(one) is IObjectCodec { IsAbstract: false });
 
     /// <summary>Gets the codec of a type. If its values cannot be kept, <see cref="Codec.Problem"/> says why.</summary>
     public Codec Of(Type type) => _codecs.GetOrAdd(type, static (type, codecs) => codecs.Create(type), this);
@@ -114,11 +114,13 @@ internal sealed class Codecs
                 .Assembly.GetTypes()
                 .Union(_assembly.GetTypes())
                 .Union(type.GetCustomAttributes<JsonDerivedTypeAttribute>().Select(static one => one.DerivedType))
+                .Select(one => ClosedHierarchy.Instantiate(one, type))
+                .Distinct()
                 .Where(one =>
                     one != type
                     && one is { IsAbstract: false, ContainsGenericParameters: false }
                     && one.IsAssignableTo(type)
-                    && Of(one) is IObjectCodec
+                    && Of(one) is IObjectCodec and not IUnionCodec
                 )
                 .OrderBy(static one => one.FullName, StringComparer.Ordinal);
 
@@ -183,9 +185,12 @@ internal sealed class Codecs
             );
         }
 
+        if (UnionCase.IsUnion(type))
+            return Make(typeof(UnionCodec<>), [type], this);
+
         return FindRemedy(type) is { } remedy
             ? Unsupported(type, remedy)
-            : Make(typeof(ObjectCodec<>), [type], this, null);
+            : Make(typeof(ObjectCodec<>), [type], this, null, null);
     }
 
     /// <summary>Names the supported type that is closest to a generic type of .NET or Orleans; null for none.</summary>
@@ -216,6 +221,14 @@ internal sealed class Codecs
             return "Use an array.";
         if (type.IsGenericType && TypeNames.IsOfPlatform(type) && FindSubstitute(type) is { } substitute)
             return $"Write {substitute}<{string.Join(", ", type.GetGenericArguments().Select(TypeNames.Describe))}> instead.";
+        if (
+            type.IsDefined(typeof(UnionAttribute), inherit: false)
+            && type.GetFields(TypeMember.Own)
+                .Any(static field =>
+                    field.FieldType == typeof(object) && !field.IsDefined(typeof(NonSerializedAttribute))
+                )
+        )
+            return "Declare it with the keyword 'union', or give each case a field of its own type.";
         if (type.Name == "IGrainTimer")
             return "Use this.RegisterOrUpdateReminder.";
         if (type.Name == "Stopwatch")

@@ -18,6 +18,7 @@ internal sealed class NullCheck
     private readonly Codec _codec;
     private readonly Annotation _declared;
     private readonly bool _hasReferences;
+    private StrongBox<bool>? _allowsNullUnion; // another thread could see half of a bool?
 
     private NullCheck(Codec codec, Annotation declared, ConcurrentDictionary<(Codec, string), NullCheck> known)
     {
@@ -26,8 +27,9 @@ internal sealed class NullCheck
             (_codec, _declared) = (codec.Children.Single().Codec, declared[0] with { IsNeverNull = false });
         _hasReferences = Codecs
             .Walk("", _codec)
-            .SelectMany(static part => part.Codec.Children)
-            .Any(static child => !child.Codec.Type.IsValueType);
+            .Any(static part =>
+                part.Codec is IUnionCodec || part.Codec.Children.Any(static child => !child.Codec.Type.IsValueType)
+            );
     }
 
     private bool IsNeeded => _hasReferences || (_declared.IsNeverNull && !_codec.Type.IsValueType);
@@ -43,8 +45,18 @@ internal sealed class NullCheck
     private Dictionary<Type, NullCheck> Derived =>
         field ??= ((IObjectCodec)_codec).Derived.ToDictionary(
             static derived => derived.Codec.Type,
-            derived => For((Codec)derived.Codec, Annotation.Unknown)
+            derived => For((Codec)derived.Codec, ClosedHierarchy.Annotate(derived.Codec.Type, _codec.Type, _declared))
         );
+
+    private Dictionary<UnionCase, NullCheck> Cases =>
+        field ??= ((IUnionCodec)_codec)
+            .Cases.Zip(((IUnionCodec)_codec).Derived, (one, holder) =>
+            {
+                var declared = Annotation.Of(one.Parameter, _declared);
+                var isWrapped = Nullable.GetUnderlyingType(one.Parameter.ParameterType) is not null;
+                return (one, For(holder.Codec.Members.FieldCodecs[0], isWrapped ? declared[0] : declared));
+            })
+            .ToDictionary();
 
     /// <summary>The checks of a dictionary's keys and values, or of the elements of another collection.</summary>
     private NullCheck[] Elements =>
@@ -70,6 +82,8 @@ internal sealed class NullCheck
             return _declared.IsNeverNull ? "" : null;
         if (!_hasReferences)
             return null;
+        if (_codec is IUnionCodec union)
+            return FindInUnion(union, value, ref isComplete);
         if (_codec is IObjectCodec)
             return (value.GetType() == _codec.Type ? this : Derived[value.GetType()]).FindInMembers(
                 value,
@@ -96,7 +110,7 @@ internal sealed class NullCheck
     /// <summary>True if a getter such as <c>field ??= []</c> has a value for a field that is null. It runs on a copy.</summary>
     private static bool HidesNull(FieldInfo field, object owner)
     {
-        if (Annotation.PropertyOf(field)?.GetMethod is not { } getter)
+        if (field.FieldType.IsValueType || Annotation.PropertyOf(field)?.GetMethod is not { } getter)
             return false;
         try
         {
@@ -114,6 +128,13 @@ internal sealed class NullCheck
 
     private NullCheck For(Codec codec, Annotation declared) =>
         _known.GetOrAdd((codec, $"{declared}"), _ => new(codec, declared, _known));
+
+    private string? FindInUnion(IUnionCodec codec, object union, ref bool isComplete)
+    {
+        if (codec.Open(union) is ({ } held, var value))
+            return Cases[held].FindNull(value, ref isComplete) is { } path ? $".{held.Key}{path}" : null;
+        return (_allowsNullUnion ??= new(codec.Cases.Any(one => one.AllowsNull(_declared)))).Value ? null : "";
+    }
 
     private string? FindInMembers(object owner, ref bool isComplete)
     {

@@ -1,6 +1,5 @@
 using System.Reflection;
 using System.Runtime.CompilerServices;
-using System.Text;
 using System.Text.Json.Serialization;
 using MessagePack;
 
@@ -12,6 +11,9 @@ internal interface IObjectCodec
     Type Type { get; }
 
     MemberSet Members { get; }
+
+    /// <summary>True if every value names one of the <see cref="Derived"/> types.</summary>
+    bool IsAbstract { get; }
 
     /// <summary>The types that can stand for this type, each with its discriminator.</summary>
     IReadOnlyList<(string Name, IObjectCodec Codec)> Derived { get; }
@@ -33,22 +35,22 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
     private readonly Lazy<MemberDefaults?> _defaults;
     private readonly Lazy<string?> _problem;
     private readonly bool _hasIgnored;
-    private readonly bool _isAbstract;
     private readonly bool _isMutable;
     private readonly bool _isImmutable;
 
     /// <param name="bases">The types that stand for it, with their derived ones; null for the type itself.</param>
-    public ObjectCodec(Codecs codecs, Type[]? bases)
+    /// <param name="members">Null for the fields as they are declared.</param>
+    public ObjectCodec(Codecs codecs, Type[]? bases, TypeMember[]? members = null)
     {
         var type = Type;
-        var all = TypeMember.Of(type, static owner => owner == typeof(object)).ToArray();
+        var all = members ?? TypeMember.Of(type, static owner => owner == typeof(object)).ToArray();
         _members = new(
             all.Where(static member => !member.IsIgnored),
             codecs,
             TypeMember.RetiredBy(type, static owner => owner == typeof(object))
         );
         _hasIgnored = all.Any(static member => member.IsIgnored);
-        _isAbstract = type.IsAbstract;
+        IsAbstract = type.IsAbstract;
         _isMutable = !type.IsValueType && _members.Members.Any(static member => !member.Field.IsInitOnly);
         var hasIdentity = !type.IsValueType && !TypeNames.IsOfPlatform(type) && !ValueEquality.HoldsFor(type);
         _isImmutable = type.IsDefined(typeof(ImmutableAttribute), inherit: false);
@@ -71,6 +73,8 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
     public MemberSet Members => _members;
 
     public IReadOnlyList<(string Name, IObjectCodec Codec)> Derived => _derived.Value;
+
+    public bool IsAbstract { get; }
 
     public override bool IsOwned { get; }
 
@@ -116,7 +120,7 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
         Require(decoder.Next == MessagePackType.Map);
         if (_derived.Value.Length > 0 && FindDerived(ref decoder) is { } codec)
             return (T)codec.ReadDerived(ref decoder);
-        return _isAbstract ? throw NeedsDiscriminator() : ReadMembers(ref decoder, isDerived: false);
+        return IsAbstract ? throw NeedsDiscriminator() : ReadMembers(ref decoder, isDerived: false);
     }
 
     public object ReadDerived(ref ValueDecoder decoder)
@@ -164,7 +168,7 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
         _members.Problem
         ?? ForeignSerialization.FindHookProblem(Type)
         ?? (
-            _hasIgnored && !_isAbstract && _defaults.Value is null
+            _hasIgnored && !IsAbstract && _defaults.Value is null
                 ? $"has a [NonSerialized] member, which nothing would initialize. {ConstructorRemedy}"
                 : null
         )
@@ -176,15 +180,9 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
             .FirstOrDefault()
         ?? (
             Type.IsAbstract && _derived.Value.Length == 0
-                ? $"is of the type {TypeNames.Describe(Type)}, of which no class is known. Use a class, or mark the field [NonSerialized] if it need not be kept."
+                ? $"is of the type {TypeNames.Describe(Type)}, of which no class is known. {(Type.IsGenericType && !Type.IsInterface ? "If generic classes derive from it, declare it 'closed'. Otherwise use" : "Use")} a class, or mark the field [NonSerialized] if it need not be kept."
                 : null
         );
-
-    private void RequireSupported()
-    {
-        if (Problem is { } problem)
-            throw new CodecException(problem);
-    }
 
     private T CreateBlank() => typeof(T).IsValueType ? default! : (T)RuntimeHelpers.GetUninitializedObject(Type);
 
@@ -211,28 +209,13 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
     /// <summary>Looks ahead for the name of a derived type. Returns null if the map has none.</summary>
     private IObjectCodec? FindDerived(ref ValueDecoder decoder)
     {
-        var ahead = new ReadOnlySpanReadBuffer(decoder.Pack.GetUnreadSpan());
-        for (var left = ahead.ReadMapHeader(); left > 0; left--)
-        {
-            if (!Ascii.Equals(StoredForm.ReadUtf8(ref ahead), MemberSet.Discriminator))
-            {
-                ahead.Skip();
-                continue;
-            }
+        if (!decoder.TryPeekDiscriminator(out var name))
+            return null;
+        if (Array.Find(_derived.Value, derived => derived.Name == name).Codec is { } codec)
+            return codec;
 
-            var name =
-                ahead.NextMessagePackType == MessagePackType.String
-                    ? RecordCodec.ToText(StoredForm.ReadUtf8(ref ahead))
-                    : null;
-            if (Array.Find(_derived.Value, derived => derived.Name == name).Codec is { } codec)
-                return codec;
-            // Generated clients also name the base class.
-            return decoder.Use == ValueUse.Json && !_isAbstract && name == Type.Name
-                ? this
-                : throw NeedsDiscriminator();
-        }
-
-        return null;
+        // Generated clients also name the base class.
+        return decoder.Use == ValueUse.Json && !IsAbstract && name == Type.Name ? this : throw NeedsDiscriminator();
     }
 
     private (string Name, IObjectCodec Codec) FindDerived(T value)
@@ -315,7 +298,9 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
 
     private CodecException Unknown(Type derived) =>
         new(
-            $"is a {TypeNames.Describe(derived)}, which could not be found again. Declare that class beside {TypeNames.Describe(Type)} or beside the grain, without type parameters."
+            UnionCase.IsUnion(derived)
+                ? $"is the union {TypeNames.Describe(derived)}, which can be kept only where that union is declared."
+                : $"is a {TypeNames.Describe(derived)}, which could not be found again. Declare that class beside {TypeNames.Describe(Type)} or beside the grain, without type parameters."
         );
 
     private PbftOperationException Outdated(string member) =>
@@ -339,10 +324,14 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
         );
     }
 
-    private string NameOf(Type derived) =>
-        Type.GetCustomAttributes<JsonDerivedTypeAttribute>()
-            .FirstOrDefault(attribute => attribute.DerivedType == derived)
-            ?.TypeDiscriminator?.ToString()
-        ?? TypeNames.AliasOf(derived)
-        ?? derived.Name;
+    private string NameOf(Type derived)
+    {
+        var listed = Type.GetCustomAttributes<JsonDerivedTypeAttribute>();
+        var exact = listed.FirstOrDefault(attribute => attribute.DerivedType == derived);
+        var name = TypeNames.AliasOf(derived) ?? derived.Name;
+        if (exact is not null || !derived.IsGenericType || !ClosedHierarchy.IsClosed(Type))
+            return exact?.TypeDiscriminator?.ToString() ?? name;
+        var open = listed.FirstOrDefault(attribute => attribute.DerivedType == derived.GetGenericTypeDefinition());
+        return open?.TypeDiscriminator?.ToString() ?? name.Split('`')[0];
+    }
 }

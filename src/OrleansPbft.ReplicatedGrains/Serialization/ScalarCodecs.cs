@@ -317,12 +317,22 @@ internal sealed class NullableCodec<T>(Codec<T> inner) : Codec<T?>
 {
     public override IEnumerable<(string Step, Codec Codec)> Children => [("", inner)];
 
-    public override void WriteValue(ref ValueEncoder encoder, T? value) => inner.WriteValue(ref encoder, value!.Value);
+    public override void WriteValue(ref ValueEncoder encoder, T? value) =>
+        inner.WriteValue(
+            ref encoder,
+            inner.IsNull(value!.Value)
+                ? throw new CodecException(
+                    "has a union that is null, and would be read back as no union. Assign null instead."
+                )
+                : value.Value
+        );
 
     public override T? ReadValue(ref ValueDecoder decoder) => inner.ReadValue(ref decoder);
 
     public override T? Copy(ref ValueCopier copier, T? value) =>
-        value is { } present ? inner.Copy(ref copier, present) : null;
+        value is not { } present ? null
+        : inner.IsNull(present) ? copier.GiveUp<T?>()
+        : inner.Copy(ref copier, present);
 
     public override bool Matches(T? snapshot, T? value) =>
         snapshot is { } before && value is { } now ? inner.Matches(before, now) : snapshot.HasValue == value.HasValue;

@@ -20,6 +20,9 @@ internal sealed record TypeMember(FieldInfo Field, string Declared, string Name,
     /// <summary>The attribute that hides the member from another serializer, such as JsonIgnore; null for none.</summary>
     public string? IgnoreMark { get; private init; }
 
+    /// <summary>For the value of a union's case, the parameter that declares its nullability and its tuples; otherwise null.</summary>
+    public ParameterInfo? Parameter { get; init; }
+
     /// <summary>Gives a name the empty label, if the name would otherwise be taken for a label in a message.</summary>
     public static string Escape(string name) =>
         name.StartsWith(StoredForm.LabelMark) ? $"{StoredForm.LabelMark}:{name}" : name;

@@ -82,6 +82,28 @@ internal ref struct ValueDecoder(ValueReader reader, ReadOnlyMemory<byte> bytes,
         return ahead.ReadRaw();
     }
 
+    /// <summary>Looks ahead in the next map for the name of a derived type or a case. Returns false if it has none.</summary>
+    /// <param name="name">Null if the discriminator is not a string.</param>
+    public bool TryPeekDiscriminator(out string? name)
+    {
+        name = null;
+        var ahead = new ReadOnlySpanReadBuffer(Pack.GetUnreadSpan());
+        for (var left = ahead.ReadMapHeader(); left > 0; left--)
+        {
+            if (!Ascii.Equals(StoredForm.ReadUtf8(ref ahead), MemberSet.Discriminator))
+            {
+                ahead.Skip();
+                continue;
+            }
+
+            if (ahead.NextMessagePackType == MessagePackType.String)
+                name = RecordCodec.ToText(StoredForm.ReadUtf8(ref ahead));
+            return true;
+        }
+
+        return false;
+    }
+
     public string ReadString() => RecordCodec.ToText(ReadUtf8());
 
     public Int128 ReadInteger() =>

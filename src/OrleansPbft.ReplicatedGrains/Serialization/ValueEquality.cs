@@ -22,6 +22,9 @@ internal static class ValueEquality
         if (type.IsInterface)
             return true; // such as a grain reference
 
+        if (UnionCase.IsUnion(type) && type.GetMethod(nameof(Equals), [type])!.DeclaringType == typeof(ValueType))
+            return UnionCase.Of(type).All(one => HoldsFor(one.Type, visited));
+
         // A record's Equals(object) is always generated. Its author can write only Equals(T).
         var equals = type.GetMethod(nameof(Equals), [type])!;
         if (equals.DeclaringType == typeof(ValueType) || equals.IsDefined(typeof(CompilerGeneratedAttribute)))

@@ -58,7 +58,7 @@ internal sealed class ExampleValue
     private JsonObject CreateObject(IObjectCodec codec)
     {
         JsonObject example = [];
-        if (codec is { Type.IsAbstract: true, Derived: [var (discriminator, derived), ..] })
+        if (codec is { IsAbstract: true, Derived: [var (discriminator, derived), ..] })
         {
             example[MemberSet.Discriminator] = discriminator;
             codec = derived;

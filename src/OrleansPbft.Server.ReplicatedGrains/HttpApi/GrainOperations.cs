@@ -203,8 +203,9 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
     /// <remarks>A reference without an annotation counts as nullable, because clients refuse unexpected nulls.</remarks>
     private IOpenApiSchema SchemaOf(Codec codec, NullabilityInfo? declared)
     {
-        var isNullable = codec.Type.IsValueType
-            ? Nullable.GetUnderlyingType(codec.Type) is not null
+        var isNullable =
+            codec is IUnionCodec union ? union.Cases.Any(static one => one.AllowsNull(Annotation.Unknown))
+            : codec.Type.IsValueType ? Nullable.GetUnderlyingType(codec.Type) is not null
             : declared?.ReadState != NullabilityState.NotNull;
         return isNullable ? OrNull(ValueOf(codec, declared)) : ValueOf(codec, declared);
     }
@@ -279,14 +280,17 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
         var mapping = new Dictionary<string, OpenApiSchemaReference>();
         foreach (var (discriminator, derived) in parent.Derived)
         {
-            var derivedName = Reserve(name + TypeNames.Describe(derived.Type));
+            // The base type's name has the type arguments already.
+            var isImplied =
+                parent is IUnionCodec || (derived.Type.IsGenericType && ClosedHierarchy.IsClosed(parent.Type));
+            var derivedName = Reserve(name + (isImplied ? discriminator : TypeNames.Describe(derived.Type)));
             var added = ObjectOf([.. MembersOf(derived).Skip(parent.Members.Members.Length)]);
             _schemas[derivedName] = new OpenApiSchema { AllOf = [new OpenApiSchemaReference(name, document), added] };
             mapping[discriminator] = new(derivedName, document);
         }
 
         var schema = ObjectOf([
-            new(MemberSet.Discriminator, ScalarOf(typeof(string)), IsRequired: parent.Type.IsAbstract),
+            new(MemberSet.Discriminator, ScalarOf(typeof(string)), IsRequired: parent.IsAbstract),
             .. MembersOf(parent),
         ]);
         schema.Discriminator = new() { PropertyName = MemberSet.Discriminator, Mapping = mapping };
@@ -302,7 +306,12 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
         codec.Members.Members.Zip(codec.Members.Children, (member, child) =>
             new SchemaMember(
                 member.Name,
-                SchemaOf(child.Codec, TypeNames.IsOfPlatform(codec.Type) ? null : _nullability.Create(member.Field)),
+                member.Parameter is { } held && child.Codec is not IUnionCodec
+                    ? ValueOf(child.Codec, _nullability.Create(held))
+                    : SchemaOf(
+                        child.Codec,
+                        TypeNames.IsOfPlatform(codec.Type) ? null : _nullability.Create(member.Field)
+                    ),
                 IsRequired: !(_inArguments.Contains(codec.Type) && HasDefault(codec, member))
             )
         );

@@ -38,6 +38,12 @@ public record Remark(string Text);
 
 public sealed record Complaint(string Text, Remark? About) : Remark(Text);
 
+public union Tender(Cash, long, string?);
+
+public closed record Approval<T>;
+
+public sealed record Approved<T>(T Value) : Approval<T>;
+
 public sealed record Order
 {
     public long Id { get; init; } = 9_007_199_254_740_993;
@@ -79,6 +85,10 @@ public sealed record Order
     public Cash Tip { get; init; } = new(1);
 
     public Remark Remark { get; init; } = new Complaint("late", new("fragile"));
+
+    public Tender[] Tenders { get; init; } = [new Cash(5), long.MaxValue, "voucher", default];
+
+    public Approval<long> Approval { get; init; } = new Approved<long>(long.MaxValue);
 }
 
 public sealed class RenumberingException(long id) : Exception("An id cannot shrink.")

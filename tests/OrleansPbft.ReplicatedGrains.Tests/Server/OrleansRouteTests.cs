@@ -33,6 +33,23 @@ public sealed class OrleansRouteTests(OrleansRouteTests.Cluster cluster) : IClas
     }
 
     [Theory, MemberData(nameof(Routes))]
+    public async Task Unions_and_closed_hierarchies_arrive_and_ordinary_grains_can_pass_them_on(bool isClient)
+    {
+        UnionTests.Visitor visitor = new UnionTests.Cat("Tom");
+        var serializer = Get<Serializer>(isClient);
+
+        var outcome = await DepotOf(isClient).Greet(visitor);
+
+        Assert.Equal(new UnionTests.Passed<UnionTests.Visitor>(visitor), outcome);
+        Assert.Equal(
+            outcome,
+            serializer.Deserialize<UnionTests.Outcome<UnionTests.Visitor>>(serializer.SerializeToArray(outcome))
+        );
+        Assert.Equal(visitor, serializer.Deserialize<UnionTests.Visitor>(serializer.SerializeToArray(visitor)));
+        Assert.Equal(visitor, Get<DeepCopier>(isClient).Copy(visitor));
+    }
+
+    [Theory, MemberData(nameof(Routes))]
     public async Task An_exception_keeps_its_parameter_and_its_fields(bool isClient)
     {
         var depot = DepotOf(isClient);
@@ -324,6 +341,8 @@ public sealed class OrleansRouteTests(OrleansRouteTests.Cluster cluster) : IClas
     {
         Task<int> Add(int count);
 
+        Task<UnionTests.Outcome<UnionTests.Visitor>> Greet(UnionTests.Visitor visitor);
+
         [OneWay]
         Task AddOne();
 
@@ -339,6 +358,9 @@ public sealed class OrleansRouteTests(OrleansRouteTests.Cluster cluster) : IClas
     public sealed class Depot : ReplicatedGrain, IDepot, IAudited
     {
         private int _count;
+
+        public Task<UnionTests.Outcome<UnionTests.Visitor>> Greet(UnionTests.Visitor visitor) =>
+            Task.FromResult<UnionTests.Outcome<UnionTests.Visitor>>(new UnionTests.Passed<UnionTests.Visitor>(visitor));
 
         public Task<int> Add(int count) =>
             count switch

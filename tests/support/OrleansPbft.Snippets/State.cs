@@ -143,3 +143,15 @@ public static class NextVersion
         private static Booked Convert(Posted old) => new((long)(old.Amount * 100), "EUR");
     }
 }
+
+public sealed record Card(string Number);
+
+public sealed record Voucher(string Code);
+
+public union Payment(Card, Voucher);
+
+public closed record Result<T>;
+
+public sealed record Ok<T>(T Value) : Result<T>;
+
+public sealed record Failed<T>(string Why) : Result<T>;

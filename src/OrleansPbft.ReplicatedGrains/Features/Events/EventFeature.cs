@@ -15,6 +15,7 @@ internal sealed class EventFeature : CheckedFeature
 
     public static void Publish(GrainActivation publisher, object @event)
     {
+        @event = publisher.Class.Codecs.OpenEvent(@event);
         var type = @event.GetType();
         var data = ValueWriter.ToPayload(publisher.Class.Codecs.Of(type), @event, "The event");
         publisher.Transaction.UseSchema(publisher.Class, MessageSlot.OfEvent(type));

@@ -34,7 +34,8 @@ public sealed class GrainEvent
     public bool IsErased => Name == StoredEvent.ErasedName;
 
     /// <summary>
-    /// Deserializes the event if its class is <typeparamref name="T"/>, or a derived class in the same assembly.
+    /// Deserializes the event if its class is <typeparamref name="T"/>, a derived class in the same assembly, or a case of
+    /// that union.
     /// </summary>
     /// <remarks>A class is identified by its <c>[Alias]</c>, or else by its namespace and name.</remarks>
     /// <returns>True if <paramref name="value"/> is the event; false if the event is of a different class.</returns>
@@ -44,8 +45,10 @@ public sealed class GrainEvent
     public bool TryGet<T>([NotNullWhen(true)] out T? value)
     {
         var codecs = Codecs.For(typeof(T).Assembly);
-        var type = Array.Find(Candidates<T>.Types, candidate => TypeNames.IsNamed(candidate, Name, _event.Namespace));
-        value = type is null ? default : (T)Read(codecs.Of(type))!;
+        var (type, close) = Array.Find(Candidates<T>.Types, candidate =>
+            TypeNames.IsNamed(candidate.Type, Name, _event.Namespace)
+        );
+        value = type is null ? default : (T)close(Read(codecs.Of(type))!);
         return type is not null;
     }
 
@@ -69,6 +72,9 @@ public sealed class GrainEvent
 
     private static class Candidates<T>
     {
-        public static readonly Type[] Types = [typeof(T), .. Codecs.For(typeof(T).Assembly).DerivedFrom(typeof(T))];
+        public static readonly (Type Type, Func<object, object> Close)[] Types =
+        [
+            .. Codecs.For(typeof(T).Assembly).EventsOf(typeof(T)),
+        ];
     }
 }

@@ -57,7 +57,10 @@ internal static class SchemaQuery
             ),
             _ => default,
         };
-        if (type is { IsValueType: false } && !declared.IsNeverNull)
+        if (
+            (type is { IsValueType: false } && !declared.IsNeverNull)
+            || (type is not null && UnionCase.IsUnion(type) && UnionCase.Of(type).Any(one => one.AllowsNull(declared)))
+        )
             line.Type += "?";
         if (isOptional)
             line.Default = SchemaLine.UnknownDefault;
