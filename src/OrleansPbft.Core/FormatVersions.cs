@@ -18,6 +18,9 @@ internal static class FormatVersions
     /// <summary>True if the backup of a local cluster names its settings and its silo's key.</summary>
     public static bool BacksUpLocalSilo(ProtocolOptions options) => options.FormatVersion >= 3;
 
+    /// <summary>Returns true if replicas keep each other's <see cref="JournalPosition"/>.</summary>
+    public static bool HasJournalPositions(ProtocolOptions options) => options.FormatVersion >= 3;
+
     /// <summary>
     /// Returns an error message if the cluster's format version is too new for this build, and otherwise null.
     /// </summary>

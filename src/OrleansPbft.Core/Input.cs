@@ -47,6 +47,9 @@ internal enum InputKind : byte
     /// <summary>A HEALTH arrived: for the host only.</summary>
     Health = MessageKind.Health,
 
+    /// <summary>A POSITION arrived: for the host only.</summary>
+    Position = MessageKind.Position,
+
     /// <summary>A REPLY arrived: for clients only; replicas ignore it.</summary>
     Reply = MessageKind.Reply,
 
@@ -155,6 +158,8 @@ internal readonly struct Input
     public Status Status => (Status)_subject!;
 
     public HealthMessage Health => (HealthMessage)_subject!;
+
+    public PositionMessage Position => (PositionMessage)_subject!;
 
     public Suspect Suspect => (Suspect)_subject!;
 

@@ -436,8 +436,8 @@ internal sealed class Replica : IReplicaState
             case InputKind.Tick:
                 _context.Clock.OnWoken();
                 break;
-            case InputKind.Health:
-                break; // only the host uses HEALTH messages
+            case InputKind.Health or InputKind.Position:
+                break; // only the host uses these messages
             default:
                 _context.Ignore(IgnoreReason.WrongRole, default);
                 break;

@@ -61,6 +61,8 @@ internal sealed class EpochContext : IReplicaEpoch
 
     ClusterId IReplicaEpoch.EpochId => Membership.Id;
 
+    bool IReplicaEpoch.IsMember => Configuration is not null;
+
     bool IReplicaEpoch.AwaitsProgram => Configuration is { Program.IsEmpty: true };
 
     /// <summary>The public keys of all replicas.</summary>

@@ -19,6 +19,9 @@ internal interface IReplicaEpoch
     /// <summary>True while the members of a new cluster have not agreed on a build of the application.</summary>
     bool AwaitsProgram => false;
 
+    /// <summary>False in a local cluster, whose replicas keep their voting keys even if they lose their journals.</summary>
+    bool IsMember => false;
+
     /// <summary>Creates what a replica needs to exchange authenticated messages over a network.</summary>
     ReplicaWire Connect(ReplicaId replica, IEnvelopeSink network, ReplicaResources resources);
 }

@@ -33,6 +33,9 @@ internal static partial class NodeLog
     )]
     public static partial void Halted(this ILogger log, ReplicaId replica, SequenceNumber sequence, Exception reason);
 
+    [LoggerMessage(3020, LogLevel.Critical, "{Replica} has stopped voting. {Reason}")]
+    public static partial void StoppedVoting(this ILogger log, ReplicaId replica, string reason);
+
     [LoggerMessage(3003, LogLevel.Warning, "Injected a fault into {Replica}: {Fault}")]
     public static partial void MadeFaulty(this ILogger log, ReplicaId replica, Fault fault);
 

@@ -67,6 +67,18 @@ internal sealed class ReplicaHost : IDisposable
         Monitor = new(_machine, Loop, _context, services, resources) { AwaitsProgram = epoch.AwaitsProgram };
         Observers.Add(Monitor);
         Observers.Add(resources.Observe(_machine));
+        if (
+            FormatVersions.HasJournalPositions(epoch.Options)
+            && epoch.Options.Cluster.Replicas > 1
+            && Wire.VotingKey is { } votingKey
+            && storage.Journal is ReplicaJournal { Positions: var positions }
+        )
+        {
+            positions.BeginRun();
+            Observers.Add(
+                new PositionExchange(Loop, _context, positions, new(_epochId, id, votingKey), epoch.IsMember)
+            );
+        }
     }
 
     public ReplicaId Id => _context.Replica;

@@ -3,6 +3,7 @@ using System.Diagnostics;
 using OrleansPbft.Admin;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
+using OrleansPbft.Storage;
 
 namespace OrleansPbft.Node;
 
@@ -197,7 +198,13 @@ internal sealed class ReplicaMonitor(
             resources.Log.OutOfSpace(Id, reason);
     }
 
-    void ILoopObserver.OnHalted(Exception reason) => resources.Log.Halted(Id, machine.LastExecuted, reason);
+    void ILoopObserver.OnHalted(Exception reason)
+    {
+        if (reason is JournalLostException)
+            resources.Log.StoppedVoting(Id, reason.Message);
+        else
+            resources.Log.Halted(Id, machine.LastExecuted, reason);
+    }
 
     void ILoopObserver.OnIterated(in IterationCost cost) => _longestIteration.OnIterated(context.Clock.Now, cost);
 

@@ -38,6 +38,14 @@ internal static partial class Log
     )]
     public static partial void JournalMissing(this ILogger log, ReplicaId replica, string directory);
 
+    [LoggerMessage(
+        1040,
+        LogLevel.Warning,
+        "The journal of {Replica} in {Directory} is an older copy, so it counts as lost, and the replica catches up with the others. "
+            + "It has forgotten votes, and counts among the f faulty replicas until the next checkpoints"
+    )]
+    public static partial void JournalOutdated(this ILogger log, ReplicaId replica, string directory);
+
     [LoggerMessage(1007, LogLevel.Information, "The cluster continues with new code: {Difference}")]
     public static partial void ProgramChanged(this ILogger log, string difference);
 

@@ -364,6 +364,12 @@ internal sealed class MemberDirectory : IDisposable
             throw Lost(_storage, Name, ConfigFolder.Cluster);
         if (HasVotingKeyOf(Cluster) && !Journal.List().Any(static name => FileNames.IsSegment(name, out _)))
             throw Lost(_storage, Name, $"epoch-{Cluster.Current.Epoch}");
+        if (Journal.ReadText(FileNames.Outdated) is { } reason)
+        {
+            throw new JournalLostException(
+                $"The journal of {Name} in {_storage.Name} is an older copy. {reason.TrimEnd()} Nothing was changed. Rename that directory, because it must never vote again."
+            );
+        }
     }
 
     /// <summary>

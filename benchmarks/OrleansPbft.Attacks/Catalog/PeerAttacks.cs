@@ -84,6 +84,11 @@ internal static class PeerAttacks
         new("Message/Health", "full packs", static peer =>
             () => peer.Send(new HealthMessage(peer.View, peer.LastExecuted, peer.Id), FullPack)
         ),
+        new("Message/Position", "full packs with new runs, and forged positions", static peer => () =>
+            {
+                var forged = new SignedPosition(new(1, Random.Shared.NextInt64(), 1), new byte[64]);
+                peer.Send(new PositionMessage(forged, forged, peer.Id), FullPack / 4);
+            }),
         new("Message/Suspect", "suspects every view", static peer =>
             () =>
                 peer.Send(

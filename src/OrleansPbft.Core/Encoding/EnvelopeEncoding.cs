@@ -179,6 +179,7 @@ internal static class EnvelopeEncoding
                 or MessageKind.Commit
                 or MessageKind.Status
                 or MessageKind.Health
+                or MessageKind.Position
                 or MessageKind.NullRequest
                 or MessageKind.Reply
                 or MessageKind.ReadReply

@@ -72,6 +72,7 @@ internal static class MessageEncoding
             MessageKind.Reply => MinReplyBodyBytes + limits.MaxResultsBytes + Digest.Bytes,
             MessageKind.Status => StatusBodyBytes,
             MessageKind.Health => HealthBodyBytes,
+            MessageKind.Position => PositionMessage.Bytes,
             MessageKind.Suspect => SuspectBodyBytes,
             MessageKind.StableCheckpoint => limits.MaxCertificateBytes,
             MessageKind.ViewChange => limits.MaxViewChangeBodyBytes,
@@ -142,6 +143,8 @@ internal static class MessageEncoding
                 return AsInput(TryReadStatus(frame), out input);
             case MessageKind.Health:
                 return AsInput(TryReadHealth(frame), out input);
+            case MessageKind.Position:
+                return AsInput(PositionMessage.TryRead(frame), out input);
             case MessageKind.Suspect:
                 return AsInput(TryReadSuspect(frame), out input);
             case MessageKind.FetchBatch:

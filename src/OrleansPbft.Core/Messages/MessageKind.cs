@@ -80,4 +80,7 @@ internal enum MessageKind : byte
 
     /// <summary>⟨NULL-REQUEST, n, i⟩: replica i asks that all slots up to n be decided.</summary>
     NullRequest = 25,
+
+    /// <summary>POSITION: how far the journals of the sender and the receiver have been flushed.</summary>
+    Position = 26,
 }

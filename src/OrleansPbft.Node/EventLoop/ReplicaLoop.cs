@@ -294,6 +294,9 @@ internal sealed class ReplicaLoop
     /// </summary>
     public void Broadcast(IPeerMessage message) => _sender.Add(_clock.Now, Effect.Broadcast(message), default);
 
+    /// <summary>Adds a message for one peer, like <see cref="Broadcast"/>.</summary>
+    public void Send(ReplicaId to, IPeerMessage message) => _sender.Add(_clock.Now, Effect.Send(to, message), default);
+
     /// <summary>
     /// Asks for an iteration at this time at the latest, in place of the time of the previous call. Only on the loop's
     /// thread.

@@ -19,6 +19,8 @@ internal static class SigningHash
 
     private static ReadOnlySpan<byte> BatchTag => "OrleansPbft/1 batch signature\0"u8;
 
+    private static ReadOnlySpan<byte> PositionTag => "OrleansPbft/1 journal position\0"u8;
+
     /// <summary>The hash that a plain signature signs: it covers the header and body of one envelope.</summary>
     public static Digest OfEnvelope(ReadOnlySpan<byte> signed) => OfTagged(SignatureTag, signed);
 
@@ -50,6 +52,17 @@ internal static class SigningHash
         writer.WriteUInt16((ushort)leafCount);
         writer.WriteDigest(root);
         return Digest.Of(input);
+    }
+
+    /// <summary>The hash with which a replica signs a position of its journal in one epoch.</summary>
+    public static Digest OfPosition(ClusterId epoch, ReplicaId replica, in JournalPosition position)
+    {
+        Span<byte> input = stackalloc byte[ClusterId.Bytes + sizeof(byte) + JournalPosition.Bytes];
+        var writer = new WireWriter(input);
+        writer.WriteIdentifier(epoch.Value);
+        writer.WriteByte((byte)replica.Index);
+        position.Write(ref writer);
+        return OfTagged(PositionTag, input);
     }
 
     private static Digest OfTagged(ReadOnlySpan<byte> tag, ReadOnlySpan<byte> signed)

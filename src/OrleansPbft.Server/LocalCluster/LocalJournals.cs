@@ -57,7 +57,10 @@ internal sealed class LocalJournals(
 
         var recovered = present.ToDictionary(static replica => replica, Open);
         var lost = cluster.Hosted.Except(present).Where(replica => !IsNew(replica)).ToArray();
-        RequireEnough(cluster, lost);
+        var outdated = Array.FindAll(present, replica => IsOutdated(cluster, replica, recovered));
+        RequireEnough(cluster, lost, outdated);
+        foreach (var replica in outdated)
+            log.JournalOutdated(replica, PathOf(replica));
         foreach (var replica in lost)
             log.JournalMissing(replica, PathOf(replica));
         foreach (var replica in cluster.Hosted.Except(present))
@@ -181,18 +184,37 @@ internal sealed class LocalJournals(
             return read(new StateStore(storage).State);
         });
 
+    /// <summary>Returns true if another journal keeps a position that the replica has signed, and its own journal lacks.</summary>
+    private static bool IsOutdated(
+        EpochContext cluster,
+        ReplicaId replica,
+        Dictionary<ReplicaId, RecoveredJournal> journals
+    )
+    {
+        var signer = new PositionSigner(cluster.Membership.Id, replica, cluster.KeyOf(replica));
+        return journals.Values.Any(peer =>
+            peer.Journal.Positions.KeptOf(replica) is { } kept
+            && !journals[replica].Journal.Positions.Contains(kept.Position)
+            && signer.HasSigned(kept)
+        );
+    }
+
     /// <summary>
     /// Throws if a local cluster has lost more than f journals, because confirmed requests may have been lost with
-    /// them. Up to f replicas without a journal can fetch the state from their peers.
+    /// them. Up to f replicas without a journal, or with an older copy, can fetch the state from their peers.
     /// </summary>
-    private void RequireEnough(EpochContext cluster, ReplicaId[] lost)
+    private void RequireEnough(EpochContext cluster, ReplicaId[] missing, ReplicaId[] outdated)
     {
         var size = cluster.Options.Cluster;
+        ReplicaId[] lost = [.. missing, .. outdated];
         if (lost.Length <= size.MaxFaulty)
             return;
+        var copies = outdated is []
+            ? ""
+            : $"An older copy counts as lost, and stands in for {string.Join(", ", outdated)}. ";
         throw new JournalLostException(
             $"The journals of {string.Join(", ", lost)} are lost, and the cluster in {options.Value.JournalDirectory} is not new. At most {size.MaxFaulty} of "
-                + $"{size.Replicas} replicas can lose their journals at a time. Put their folders back. {HowToStartEmpty}"
+                + $"{size.Replicas} replicas can lose their journals at a time. {copies}Put their folders back. {HowToStartEmpty}"
         );
     }
 

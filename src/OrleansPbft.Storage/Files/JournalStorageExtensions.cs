@@ -6,13 +6,17 @@ namespace OrleansPbft.Storage;
 internal static class JournalStorageExtensions
 {
     /// <summary>Reads a text in UTF-8. Returns null if there is no such file.</summary>
-    public static string? ReadText(this IJournalStorage storage, string name)
+    public static string? ReadText(this IJournalStorage storage, string name) =>
+        storage.ReadBytes(name) is { } bytes ? Encoding.UTF8.GetString(bytes) : null;
+
+    /// <summary>Reads a whole file. Returns null if there is no such file.</summary>
+    public static byte[]? ReadBytes(this IJournalStorage storage, string name)
     {
         if (!storage.List().Contains(name, StringComparer.Ordinal))
             return null;
         using var file = storage.Open(name);
         var bytes = new byte[file.Length];
-        return Encoding.UTF8.GetString(bytes, 0, file.Read(0, bytes));
+        return bytes[..file.Read(0, bytes)];
     }
 
     /// <summary>

@@ -27,6 +27,7 @@ internal sealed class ReplicaJournal(
     private RecordBuffer _appending = new(); // guarded by _gate
     private RecordBuffer _flushing = new(); // guarded by _writing; the swap also holds _gate
     private bool _hasFetchedState; // true if the next flush must also flush the state database; guarded by _gate
+    private JournalPositions? _positions;
     private JournalState _state; // guarded by _gate, as are all fields below
     private Exception? _cause; // the exception that led to _state
     private long _recordsAppended;
@@ -41,6 +42,13 @@ internal sealed class ReplicaJournal(
 
     /// <summary>Where the replica keeps its state.</summary>
     public IStateStorage Rows => rows;
+
+    /// <summary>The journal's positions, and those of the peers. Ask for them before the replica runs.</summary>
+    /// <exception cref="JournalException">Their file cannot be read.</exception>
+    public JournalPositions Positions =>
+        _positions ??= JournalAccessException.Guard(Directory, () =>
+            new JournalPositions(storage, _log, options, Fail)
+        );
 
     public JournalState State
     {
@@ -296,6 +304,7 @@ internal sealed class ReplicaJournal(
     {
         // Wait for the background writes, so that they cannot overlap with the next instance of the journal.
         Task.WhenAll(snapshots.StopAsync(), rows.Writing).GetAwaiter().GetResult();
+        _positions?.Close(saves: state == JournalState.Closed && State == JournalState.Healthy);
         lock (_writing) // waits for a flush under way
         {
             if (State is JournalState.Fenced or JournalState.Closed)

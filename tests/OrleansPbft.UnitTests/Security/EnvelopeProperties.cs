@@ -281,6 +281,7 @@ public sealed class EnvelopeProperties : IDisposable
             signer.Sign(PeerMessages.ViewChange(_cluster, R0)),
             signer.Sign(PeerMessages.NewView(_cluster, R0)),
             signer.Sign(new NullRequest(new(5), R0)),
+            signer.Sign(new PositionMessage(new(new(2, 7, 90), new byte[64]), Kept: null, R0)),
             signer.Sign(new FetchBatch(new(5), Digest.Of("d"u8), R0)),
             signer.Sign(new FetchedBatch(new(5), Proposal(_cluster.Request(1), _cluster.Request(2)).Batch, R0)),
             signer.Sign(

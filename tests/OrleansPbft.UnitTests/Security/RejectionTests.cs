@@ -23,6 +23,7 @@ public sealed class RejectionTests : IDisposable
         ViewChange,
         NewView,
         NullRequest,
+        Position,
         FetchBatch,
         Batch,
         FetchChunks,
@@ -359,6 +360,7 @@ public sealed class RejectionTests : IDisposable
             Sample.ViewChange => signer.Sign(PeerMessages.ViewChange(cluster, R0)),
             Sample.NewView => signer.Sign(PeerMessages.NewView(cluster, R0)),
             Sample.NullRequest => signer.Sign(new NullRequest(new(5), R0)),
+            Sample.Position => signer.Sign(new PositionMessage(new(new(2, 7, 90), new byte[64]), Kept: null, R0)),
             Sample.FetchBatch => signer.Sign(new FetchBatch(new(5), Digest.Of("d"u8), R0)),
             Sample.Batch => signer.Sign(
                 new FetchedBatch(new(5), Proposal(cluster.Request(1), cluster.Request(2)).Batch, R0)

@@ -280,6 +280,7 @@ internal sealed class MessageTarget : ITarget
             PeerMessages.Endorsement(batch, "ab", sender: 1),
             new FetchOutcomes(new(5), batch.Digest, R1),
             new NullRequest(new(5), R1),
+            new PositionMessage(new(new(2, 7, 90), new byte[64]), Kept: null, R1),
             new FetchedOutcomes(new(5), [PeerMessages.RealOutcome, default], R1),
             new Checkpoint(new(128), digest, R1),
             MacCluster.StatusOf(1),

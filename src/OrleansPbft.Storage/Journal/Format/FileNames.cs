@@ -20,6 +20,12 @@ internal static class FileNames
     /// </summary>
     public const string StatesDiffer = "states-differ";
 
+    /// <summary>The file of <see cref="JournalPositions"/>.</summary>
+    public const string Positions = "positions";
+
+    /// <summary>A member's journal with this file is an older copy, from which no replica starts again.</summary>
+    public const string Outdated = "outdated";
+
     private const string SegmentSuffix = ".segment";
     private const string UnfinishedSuffix = ".new";
     private const int SegmentDigits = 10;

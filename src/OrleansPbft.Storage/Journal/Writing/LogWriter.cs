@@ -79,6 +79,9 @@ internal sealed class LogWriter : IDisposable
 
     public long FencingToken { get; }
 
+    /// <summary>How many records are durable. No crash lowers it. Any thread may ask.</summary>
+    public long DurableRecords => Volatile.Read(ref _durable);
+
     /// <summary>
     /// How many bytes of segments were used so far. The unused rest of a closed segment counts as used.
     /// </summary>

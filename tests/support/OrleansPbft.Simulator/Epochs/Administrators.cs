@@ -38,10 +38,12 @@ internal sealed class Administrators(EpochRun run, EpochClient client)
 
     public void Poll()
     {
-        if (_hasTakenEffect())
+        if (_restored is { IsOutdated: true } outdated)
+            DeclareLost(outdated, OperatorMistake.OldDirectoryNoticed);
+        else if (_hasTakenEffect())
             _begun += !IsDone && TryBegin(run.Plan.Changes[_begun]) ? 1 : 0;
         else if (_restored is { Standing: MemberStanding.Superseded } restored)
-            DeclareLost(restored);
+            DeclareLost(restored, OperatorMistake.OldDirectoryWithRetiredKey);
         else if (_replaced is var (member, key))
             Renew(member, key);
         else
@@ -148,11 +150,11 @@ internal sealed class Administrators(EpochRun run, EpochClient client)
     }
 
     /// <summary>
-    /// Declares a member's directory lost, as its silo advises when the directory contains a retired voting key.
+    /// Declares a member's directory lost, as its silo advises when the directory is an older copy.
     /// </summary>
-    private void DeclareLost(SimulatedSilo member)
+    private void DeclareLost(SimulatedSilo member, OperatorMistake cause)
     {
-        run.Report.Count(OperatorMistake.OldDirectoryWithRetiredKey);
+        run.Report.Count(cause);
         member.Lose(keepsKey: false);
         _restored = null;
         AwaitNewKey(member);

@@ -31,6 +31,9 @@ internal enum OperatorMistake
 
     /// <summary>The old directory has a voting key that was replaced since, so it is declared lost.</summary>
     OldDirectoryWithRetiredKey,
+
+    /// <summary>A peer shows the replica that its directory is old, so it is declared lost.</summary>
+    OldDirectoryNoticed,
     CrashOfAll,
 }
 

@@ -21,7 +21,7 @@ internal enum EpochChange
     /// <summary>A member loses its journals, but keeps its voting key.</summary>
     LoseJournal,
 
-    /// <summary>A member starts with a copy of its directory from before the last two changes. It needs no new epoch.</summary>
+    /// <summary>A member starts with a copy of its directory from before the last two changes.</summary>
     RestoreOldCopy,
 
     /// <summary>All members restart with the next version of the grains.</summary>

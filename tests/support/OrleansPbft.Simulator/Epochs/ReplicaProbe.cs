@@ -23,6 +23,7 @@ internal sealed class ReplicaProbe : IEnvelopeSink, ILoopObserver
     private readonly LedgerService? _ledger;
     private long? _oldJournal; // the epoch of a journal that must stay until this replica has saved a state
     private long _countedActs;
+    private ReplicaSet _checkedBy;
 
     public ReplicaProbe(EpochRun run, SimulatedSilo silo, EpochContext cluster, WorkClock reminders)
     {
@@ -76,6 +77,9 @@ internal sealed class ReplicaProbe : IEnvelopeSink, ILoopObserver
 
     /// <summary>True while the replica has a <see cref="Fault"/>, or lies about outcomes.</summary>
     public bool IsFaulty { get; private set; }
+
+    /// <summary>True once every peer has shown which position of this replica's journal it keeps.</summary>
+    public bool IsCheckedByAll => _checkedBy.Count == _cluster.Membership.Cluster.Replicas - 1;
 
     /// <summary>True in a later epoch than the first, while its stable checkpoint is the unsigned start.</summary>
     private bool IsAtStart => Epoch > 0 && Machine.StableCheckpoint == File.Start.Sequence;
@@ -189,6 +193,8 @@ internal sealed class ReplicaProbe : IEnvelopeSink, ILoopObserver
 
     void ILoopObserver.OnStepped(Instant now, in Arrival arrival, ReadOnlySpan<Effect> effects)
     {
+        if (arrival.Input.Kind == InputKind.Position)
+            _checkedBy = _checkedBy.With(arrival.Input.Position.Sender);
         _run.Ledger?.Stepped(Epoch, _ledger!);
         Grains?.OnStepped(arrival.Input, effects);
         _run.Plan.Observer?.OnStepped(this, arrival.Input, effects);
@@ -225,7 +231,13 @@ internal sealed class ReplicaProbe : IEnvelopeSink, ILoopObserver
             _run.Report.Count(EpochWitness.FaultsAtStart, acts);
     }
 
-    void ILoopObserver.OnHalted(Exception reason) => _silo.Process!.OnFailed(reason);
+    void ILoopObserver.OnHalted(Exception reason)
+    {
+        if (reason is JournalLostException)
+            _silo.OnOutdated(Epoch);
+        else
+            _silo.Process!.OnFailed(reason);
+    }
 
     private static bool HasJournal(SimulatedStorage disk, long epoch) =>
         MemberDirectory.JournalOf(disk, epoch).List().Any(static name => FileNames.IsSegment(name, out _));

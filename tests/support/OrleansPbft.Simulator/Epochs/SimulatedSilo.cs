@@ -82,6 +82,9 @@ internal sealed class SimulatedSilo : IMemberFolder
     /// <summary>The last epoch in which it may have forgotten votes; -1 for none.</summary>
     public long ForgotUpTo { get; private set; } = -1;
 
+    /// <summary>True from when its replica halts because of an older copy, until the directory is declared lost.</summary>
+    public bool IsOutdated { get; private set; }
+
     public bool IsCutOff { get; set; }
 
     /// <summary>True once its node has said that the cluster works without it.</summary>
@@ -134,6 +137,7 @@ internal sealed class SimulatedSilo : IMemberFolder
         Crash();
         _run.Report.Count(keepsKey ? EpochWitness.JournalsLost : EpochWitness.DisksLost);
         (_isLost, IsRecovering, Renewals, _keyOfNewDirectory) = (true, true, Renewals + 1, null);
+        IsOutdated = false;
         if (!keepsKey)
             _disk = new(Name);
         for (var epoch = 0; epoch <= _run.Checker.History.Current.Epoch; epoch++)
@@ -158,6 +162,13 @@ internal sealed class SimulatedSilo : IMemberFolder
         (_entered, IsRecovering, ForgotUpTo, _keyOfNewDirectory) = (-1, true, _run.Checker.History.Current.Epoch, null);
         _run.Faulty.Add(this);
         _run.Report.Count(OperatorMistake.OldDirectory);
+    }
+
+    /// <summary>Its replica has found that the journal is an older copy. No crash and no lie may cause that.</summary>
+    public void OnOutdated(long epoch)
+    {
+        _run.Checker.Require(epoch <= ForgotUpTo, $"Lost disks: {Name} takes its real journal for an older copy.");
+        IsOutdated = true;
     }
 
     /// <summary>Notes that its administrator replaces a voting key that works.</summary>
@@ -188,7 +199,8 @@ internal sealed class SimulatedSilo : IMemberFolder
 
         if (Replica is { } replica)
         {
-            IsRecovering &= _isLost || !replica.Machine.HasSavedState || replica.Epoch < ForgotUpTo;
+            var mayBeOutdated = IsOutdated || (replica.Epoch == ForgotUpTo && !replica.IsCheckedByAll);
+            IsRecovering &= _isLost || mayBeOutdated || !replica.Machine.HasSavedState || replica.Epoch < ForgotUpTo;
             replica.RequireOldJournal(disk);
         }
 
@@ -279,6 +291,11 @@ internal sealed class SimulatedSilo : IMemberFolder
         {
             _run.Report.Count(EpochWitness.CrashesInStart);
             Crash();
+        }
+        catch (JournalLostException) when (IsOutdated)
+        {
+            Process = null;
+            _run.Time.After(OperatorDelay, Boot);
         }
         catch (JournalLostException)
         {
