@@ -31,8 +31,9 @@ internal sealed class ConsoleSession(TextWriter notices) : IAsyncDisposable
             await DisconnectAsync();
         if (_client is not null)
             return _client;
-        var cluster = await target.DescribeAsync(cancellationToken);
-        var keys = KeysOf(target);
+        var cluster = target.Cluster;
+        var keys = KeysOf(target); // a wrong path is reported even if no silo answers
+        cluster ??= await target.AskSiloAsync(cancellationToken);
         _connection = target.Connect(cluster, keys);
         if (_cluster is { } before && before != cluster.Id)
         {

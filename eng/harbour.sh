@@ -96,7 +96,9 @@ new_cluster() {
   cd "$work/${2:-$1}" || return
   export HARBOUR_GATE=$PWD/gate
   unset Pbft__Client__OpenAccess # each cluster begins with the defaults
-  authority="domain=port keys=$(pbft keys id callers/authority.pem) roles=clerk"
+  local creates=(--create)
+  [[ $(pbft keys id --help) == *--create* ]] || creates=() # up to 1.0.0, the command always creates
+  authority="domain=port keys=$(pbft keys id "${creates[@]}" callers/authority.pem) roles=clerk"
   case $kind in
     local) route=(--Endpoints "$(endpoint_of replica-0)") ;;
     orleans) route=(--Endpoints "$(for member in "${members[@]}"; do endpoint_of "$member"; done | paste -sd,)") ;;

@@ -17,7 +17,7 @@ internal sealed class CommandContext(ConsoleSession session, ConsoleIo io)
     private Task _notice = Task.CompletedTask;
     private CancellationTokenSource? _answering;
 
-    public GlobalOptions Options { get; } = new(io.Errors);
+    public GlobalOptions Options { get; } = new();
 
     public ReceiptOption Receipt { get; } = new();
 

@@ -6,7 +6,7 @@ using OrleansPbft.Security;
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>The options that every command has.</summary>
-internal sealed class GlobalOptions(TextWriter notices)
+internal sealed class GlobalOptions
 {
     private readonly string? _token = SiloHttp.Token; // of the settings: a folder's token is only for that member's silo
     private readonly Option<bool> _json = Create<bool>("--json", null, "Answer in JSON, errors included.");
@@ -23,15 +23,13 @@ internal sealed class GlobalOptions(TextWriter notices)
     private readonly Option<string?> _key = Create<string?>(
         "--key",
         "file",
-        "The file with the client's key, which is created if it is missing. By default the key in the --config folder, or else a new key."
+        "The file with the client's key, which 'keys id --create' makes. By default the key in the --config folder, or else a new key."
     );
     private readonly Option<double?> _timeout = Create<double?>(
         "--timeout",
         "seconds",
         $"How long to wait for f + 1 equal answers. By default {TimeLimits.Client.TotalSeconds}."
     );
-
-    private readonly HashSet<string> _createdKeys = [];
 
     /// <summary>
     /// The command line that opened the console's interactive prompt, if any. Its options apply to every command typed
@@ -73,27 +71,20 @@ internal sealed class GlobalOptions(TextWriter notices)
                 Folder = folder,
                 KeyFile = ValueOf(parse, _key),
             }
-        )
-        {
-            OnKeyCreated = path =>
-            {
-                _createdKeys.Add(path);
-                notices.WriteLine($"There was no file {path}, so it was created with a new key.");
-            },
-        };
+        );
     }
 
-    /// <summary>Refuses a command about call ids if its key is new, as after a typing error in the key's path.</summary>
+    /// <summary>Refuses a command about call ids without a key that outlasts the console.</summary>
     /// <exception cref="UsageException">No earlier call can have had this key.</exception>
     public void RequireEarlierKey(ParseResult parse)
     {
         if (TargetOf(parse) is { Folder: null, KeyPath: null })
             throw new UsageException(
-                "A call id belongs to a key, and without --key or --config each start of the console has a new one. Give one of them. 'pbft keys id FILE' makes a key."
+                "A call id belongs to a key, and without --key or --config each start of the console has a new one. Give one of them. 'pbft keys id --create FILE' makes a key."
             );
-        if (ValueOf(parse, _key) is { } path && (!File.Exists(path) || _createdKeys.Contains(path)))
+        if (ValueOf(parse, _key) is { } path && !File.Exists(path))
             throw new UsageException(
-                $"A call id belongs to a key, and there was no key in {Path.GetFullPath(path)}. Under a new key, a repeated call would run again. Correct the path, or first make the key with 'pbft keys id FILE'."
+                $"A call id belongs to a key, and there was no key in {Path.GetFullPath(path)}. Under a new key, a repeated call would run again. Correct the path, or first make the key with 'pbft keys id --create FILE'."
             );
     }
 

@@ -231,12 +231,13 @@ internal static class KeysCommand
 
     private static Command CreateId(CommandContext context)
     {
-        var command = new Command("id", "Print the client id of a key file. The file is created if it is missing.");
+        var command = new Command("id", "Print the client id of a key file.");
         var file = command.AddArgument<string>("file", "The file with the client's key, as for --key.");
+        var creates = AddCreate(command);
         return context.WithAction(command, parse =>
         {
             var path = parse.GetRequiredValue(file);
-            using var key = KeyFile.LoadOrCreate(path);
+            using var key = parse.GetValue(creates) ? KeyFile.LoadOrCreate(path) : KeyFile.LoadClient(path);
             var json = new
             {
                 file = Path.GetFullPath(path),
@@ -253,10 +254,7 @@ internal static class KeysCommand
             "consent",
             "Print a key's consent to its name, or to the organisation that allows it."
         );
-        var file = command.AddArgument<string>(
-            "path",
-            "The client's folder, or its key file, which is created if it is missing."
-        );
+        var file = command.AddArgument<string>("path", "The client's folder, or its key file.");
         var signed = command.AddArgument<string>(
             "name",
             "The whole name, such as ada@bank. For 'keys allow' alone, a domain or a member will do. With --authority, a domain."
@@ -265,6 +263,7 @@ internal static class KeysCommand
             "--authority",
             "Print instead the proof that lets the key be that domain's role authority."
         );
+        var creates = AddCreate(command);
         return context.WithAction(command, parse =>
         {
             var (path, name) = (parse.GetRequiredValue(file), parse.GetRequiredValue(signed));
@@ -272,13 +271,17 @@ internal static class KeysCommand
                 RequireName(name);
             else if (!KeyConsent.IsName(name))
                 throw new UsageException($"'{name}' cannot be a name. {KeyConsent.NameRule}");
-            using var key = Directory.Exists(path) ? LoadKey(path) : KeyFile.LoadOrCreate(path);
+            using var key =
+                parse.GetValue(creates) && !Directory.Exists(path) ? KeyFile.LoadOrCreate(path) : LoadKey(path);
             var consent = parse.GetValue(isAuthority)
                 ? $"{ClientClaim.Prove(ClientClaim.AuthorityOf(name), key)}"
                 : $"{KeyConsent.Create(key, name)}";
             return CommandOutput.Done([consent], new { client = key.ClientId, consent });
         });
     }
+
+    private static Option<bool> AddCreate(Command command) =>
+        command.AddFlag("--create", "Make a new key if the file is missing.");
 
     private static Command CreateAllow(CommandContext context)
     {
@@ -353,7 +356,7 @@ internal static class KeysCommand
 
     /// <param name="path">A client's folder or key file.</param>
     private static KeyPair LoadKey(string path) =>
-        KeyFile.Load(Directory.Exists(path) ? Path.Combine(path, ConfigFolder.ClientKey) : path);
+        Directory.Exists(path) ? KeyFile.Load(Path.Combine(path, ConfigFolder.ClientKey)) : KeyFile.LoadClient(path);
 
     private static string NameOf(string path) =>
         Directory.Exists(path) ? new DirectoryInfo(path).Name : Path.GetFileNameWithoutExtension(path);

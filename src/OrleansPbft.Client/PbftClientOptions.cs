@@ -42,7 +42,7 @@ public sealed record PbftClientOptions
 
     /// <summary>
     /// The file with the client's private key, so that the client has the same <see cref="PbftClient.Id"/> in every
-    /// run. If the file is missing, it is created with a new key, and only its owner can read it.
+    /// run. It must exist: <c>pbft keys id --create FILE</c> makes one.
     /// </summary>
     /// <value>
     /// Null by default. Without this and <see cref="Key"/>, the client uses the key in the <see cref="Folder"/>.

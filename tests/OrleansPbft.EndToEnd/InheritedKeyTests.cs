@@ -74,7 +74,7 @@ public sealed class InheritedKeyTests : IDisposable
     public async Task Stored_work_keeps_its_rights_through_recoveries_and_an_import_until_a_quorum_removes_its_key()
     {
         _program = await SiloBuild.BuildAsync(_root, "payrolls", Source, "1.0.0");
-        var proof = (await RunAsync("keys", "consent", PathOf("bank.pem"), "bank", "--authority")).Trim();
+        var proof = (await RunAsync("keys", "consent", "--create", PathOf("bank.pem"), "bank", "--authority")).Trim();
         var domain = $"--role-authority=domain=bank member={Member} keys={proof} roles=teller";
         await using var old = await Federation.CreateAsync(["--service", "Grains", domain], program: _program);
         await old.StartAllAsync();

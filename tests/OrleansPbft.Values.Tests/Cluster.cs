@@ -39,6 +39,7 @@ internal sealed class Cluster : IAsyncDisposable
         foreach (var release in Enum.GetValues<Release>())
         {
             var key = Path.Combine(folder.FullName, $"{release}.pem");
+            KeyFile.LoadOrCreate(key).Dispose();
             await StartSiloAsync(Route.SiloWithoutReplica, release, silo => silo.UseSingleSiloClustering()
                     .AddPbftClient(client =>
                     {

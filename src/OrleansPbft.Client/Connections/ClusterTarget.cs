@@ -32,9 +32,6 @@ internal sealed class ClusterTarget(PbftClientOptions options) : IDisposable
     /// <summary>The services of the client's host; null if it has none.</summary>
     public IServiceProvider? Host { get; private init; }
 
-    /// <summary>Called with the path after a missing key file was created, which may be due to a typing error.</summary>
-    public Action<string>? OnKeyCreated { get; init; }
-
     /// <summary>The address of the first silo; null if the options name none.</summary>
     public Uri? Endpoint => _silos.FirstOrDefault();
 
@@ -60,7 +57,7 @@ internal sealed class ClusterTarget(PbftClientOptions options) : IDisposable
     public static ClusterTarget Silo(Uri silo) => new(new() { Endpoints = [silo], Token = SiloHttp.Token });
 
     /// <summary>Checks and copies an application's options, and loads its key. Only such a target needs disposal.</summary>
-    /// <exception cref="ArgumentException">The options are invalid. No file has been created.</exception>
+    /// <exception cref="ArgumentException">The options are invalid.</exception>
     public static ClusterTarget Load(PbftClientOptions options, IServiceProvider? host = null)
     {
         ArgumentNullException.ThrowIfNull(options);
@@ -104,20 +101,15 @@ internal sealed class ClusterTarget(PbftClientOptions options) : IDisposable
         return await FollowAsync(LoadFile(), keys, cancellationToken);
     }
 
-    /// <summary>Loads the key at <see cref="KeyPath"/>, or else makes a new key. The caller disposes of it.</summary>
+    /// <summary>Loads the key at <see cref="KeyPath"/>, or makes one in memory if no file is named. The caller disposes of it.</summary>
     /// <exception cref="System.Security.Cryptography.CryptographicException">
     /// The key file can be read by others, or has no key.
     /// </exception>
-    public KeyPair CreateKeys()
-    {
-        if (options.KeyFile is not { } path)
-            return KeyPath is null ? KeyPair.Create() : KeyFile.Load(Existing(KeyPath));
-        var isNew = !File.Exists(path);
-        var keys = KeyFile.LoadOrCreate(path);
-        if (isNew)
-            OnKeyCreated?.Invoke(path);
-        return keys;
-    }
+    /// <exception cref="FileNotFoundException">The key file is missing.</exception>
+    public KeyPair CreateKeys() =>
+        options.KeyFile is { } path ? KeyFile.LoadClient(path)
+        : KeyPath is null ? KeyPair.Create()
+        : KeyFile.Load(Existing(KeyPath));
 
     /// <summary>Prepares a connection to the cluster that <see cref="DescribeAsync"/> finds.</summary>
     public async Task<EpochFollower> ConnectAsync(CancellationToken cancellationToken = default) =>

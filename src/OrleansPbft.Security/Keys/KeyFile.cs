@@ -11,7 +11,7 @@ namespace OrleansPbft;
 /// </remarks>
 /// <example>
 /// <code>
-/// using var key = KeyFile.LoadOrCreate("client.pem");
+/// using var key = KeyFile.Load("client.pem");
 /// Console.WriteLine(key.ClientId);
 /// </code>
 /// </example>
@@ -36,6 +36,7 @@ public static class KeyFile
 
     /// <summary>Reads a key file. If it is missing, first creates it with a new key and mode 0600.</summary>
     /// <remarks>
+    /// Use it only to set a client up. Elsewhere, a wrong path would give a new client, whose repeated calls run again.
     /// The file appears complete or not at all. Processes that create it at the same time all get the same key. On
     /// Linux and macOS, that needs a file system with hard links.
     /// </remarks>
@@ -80,6 +81,17 @@ public static class KeyFile
             throw new CryptographicException($"The file {path} is not a P-256 private key in PEM: {e.Message}", e);
         }
     }
+
+    /// <summary>Reads a client's key file, and explains a missing one.</summary>
+    /// <exception cref="FileNotFoundException">There is no such file.</exception>
+    internal static KeyPair LoadClient(string path) =>
+        Path.Exists(path)
+            ? Load(path)
+            : throw new FileNotFoundException(
+                $"There is no key in {Path.GetFullPath(path)}. Correct the path, because under a new key a repeated call would run again. "
+                    + "For a new client, make the key with 'pbft keys id --create FILE'.",
+                path
+            );
 
     /// <summary>
     /// Loads a key, and first completes a pending rotation: if the <c>.next.pem</c> file has the

@@ -7,7 +7,7 @@ namespace OrleansPbft;
 
 /// <summary>A P-256 key pair, the identity of a replica or a client. Thread-safe.
 /// The secret is never logged or shown.</summary>
-/// <remarks>To keep the same identity across restarts, use <see cref="KeyFile.LoadOrCreate"/>.</remarks>
+/// <remarks>To keep the same identity across restarts, use a <see cref="KeyFile"/>.</remarks>
 /// <example>
 /// <code>
 /// using var key = KeyPair.Create();

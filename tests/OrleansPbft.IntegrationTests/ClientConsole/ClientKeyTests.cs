@@ -18,6 +18,9 @@ public sealed class ClientKeyTests : IDisposable
         await cluster.StartAsync();
         var (first, second) = (Path.Combine(_directory, "first.pem"), Path.Combine(_directory, "second.pem"));
 
+        await ConsoleRun.OfAsync("keys", "id", "--create", first);
+        await ConsoleRun.OfAsync("keys", "consent", "--create", second, "bank");
+
         await using var client = await PbftClient.ConnectAsync(
             new() { Endpoints = [new(cluster.Address)], KeyFile = first },
             TestContext.Current.CancellationToken
@@ -27,7 +30,6 @@ public sealed class ClientKeyTests : IDisposable
 
         Assert.Equal(client.Id.ToString(), id.Output.Trim());
         Assert.Equal(ExitCode.Done, put.ExitCode);
-        Assert.Contains("it was created with a new key", put.Errors, StringComparison.Ordinal);
         using var key = KeyFile.Load(second);
 
         // At the prompt, a line can name another key than the line before.
@@ -43,6 +45,37 @@ public sealed class ClientKeyTests : IDisposable
             await new KeyValueClient(connected).GetAsync("a", cancellationToken: TestContext.Current.CancellationToken);
             Assert.Equal(expected, connected.Id);
         }
+    }
+
+    [Theory]
+    [InlineData("keys id FILE")]
+    [InlineData("keys consent FILE bank")]
+    [InlineData("put a b --key FILE --endpoint http://127.0.0.1:1")]
+    public async Task The_console_makes_no_key_unless_it_is_told_to(string line)
+    {
+        var path = Path.Combine(_directory, "me.pem");
+
+        var run = await ConsoleRun.OfAsync([.. line.Split(' ').Select(word => word == "FILE" ? path : word)]);
+
+        Assert.Equal(ExitCode.Failure, run.ExitCode);
+        Assert.Contains($"There is no key in {path}", run.Errors, StringComparison.Ordinal);
+        Assert.Empty(Directory.GetFileSystemEntries(_directory));
+    }
+
+    [Fact]
+    public async Task A_program_in_another_folder_gets_no_new_key()
+    {
+        var path = Path.Combine(_directory, "me.pem");
+
+        var refusal = await Assert.ThrowsAsync<FileNotFoundException>(() =>
+            PbftClient.ConnectAsync(
+                new() { Endpoints = [new("http://127.0.0.1:1")], KeyFile = path },
+                TestContext.Current.CancellationToken
+            )
+        );
+
+        Assert.Contains("pbft keys id --create", refusal.Message, StringComparison.Ordinal);
+        Assert.Empty(Directory.GetFileSystemEntries(_directory));
     }
 
     [Fact]
@@ -80,7 +113,7 @@ public sealed class ClientKeyTests : IDisposable
         var path = Path.Combine(_directory, "notes.txt");
         await File.WriteAllTextAsync(path, "notes", TestContext.Current.CancellationToken);
 
-        var run = await ConsoleRun.OfAsync("keys", "id", path);
+        var run = await ConsoleRun.OfAsync("keys", "id", "--create", path);
 
         Assert.Equal(ExitCode.Failure, run.ExitCode);
         Assert.Equal("notes", await File.ReadAllTextAsync(path, TestContext.Current.CancellationToken));

@@ -103,7 +103,7 @@ public sealed class FoundingCommandTests : IAsyncLifetime
     [Fact]
     public async Task An_authority_is_founded_with_its_proof_and_not_with_its_id_or_consent()
     {
-        foreach (var unproven in new[] { "keys id /bank.pem", "keys consent /bank.pem bank" })
+        foreach (var unproven in new[] { "keys id --create /bank.pem", "keys consent /bank.pem bank" })
             Assert.Contains("FILE bank --authority", await AssembleWithAsync(unproven), StringComparison.Ordinal);
 
         Assert.Equal("", await AssembleWithAsync("keys consent /bank.pem bank --authority"));

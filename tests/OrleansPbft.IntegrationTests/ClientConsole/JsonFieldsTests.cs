@@ -79,12 +79,12 @@ public sealed class JsonFieldsTests(ScriptedSilo cluster) : IClassFixture<Script
     public async Task Json_about_keys_has_the_documented_members()
     {
         var folder = Path.Combine(_directory.FullName, "cluster");
-        var id = (await RunAsync("keys", "id", Path.Combine(_directory.FullName, "admin.pem"))).Json;
+        var id = (await RunAsync("keys", "id", "--create", Path.Combine(_directory.FullName, "admin.pem"))).Json;
         var authority = id.GetProperty("client").GetString()!;
         AssertDocumented("keys id", id);
         AssertDocumented(
             "keys consent",
-            (await RunAsync("keys", "consent", Path.Combine(_directory.FullName, "ada.pem"), "bank")).Json
+            (await RunAsync("keys", "consent", "--create", Path.Combine(_directory.FullName, "ada.pem"), "bank")).Json
         );
         AssertDocumented(
             "keys init",

@@ -47,7 +47,7 @@ public sealed class ReceiptCommandTests(LedgerSilo silo) : IClassFixture<LedgerS
     public async Task A_receipt_can_be_fetched_later_by_the_index_in_the_answer()
     {
         var (key, file) = (silo.NewPath(), silo.NewPath());
-        var client = (await ConsoleRun.OfAsync("keys", "id", key, "--json").Json()).GetProperty("client");
+        var client = (await ConsoleRun.OfAsync("keys", "id", "--create", key, "--json").Json()).GetProperty("client");
         var index = (await silo.RunAsync("put", "later", "x", "--key", key, "--json").Json()).GetProperty(
             "ledgerIndex"
         );

@@ -34,6 +34,7 @@ internal sealed class Callers(IConfiguration settings, IHost? orleans) : IAsyncD
     public static async Task<Callers> ConnectAsync(IConfiguration settings)
     {
         var callers = new Callers(settings, await StartOrleansClientAsync(settings));
+        KeyFile.LoadOrCreate(callers.PathOf("clerk.pem")).Dispose();
         callers.Clerk = await callers.ConnectAsync("clerk");
         return callers;
     }

@@ -110,7 +110,9 @@ public sealed class ScaleOutTests : IDisposable
         );
         var builder = Host.CreateEmptyApplicationBuilder(new());
         builder.Configuration["Pbft:Client:Endpoints:0"] = address;
-        builder.Services.AddPbftClient(client => client.KeyFile = Path.Combine(_folders.FullName, "web.pem"));
+        var key = Path.Combine(_folders.FullName, "web.pem");
+        KeyFile.LoadOrCreate(key).Dispose();
+        builder.Services.AddPbftClient(client => client.KeyFile = key);
         builder.Services.Configure<PbftClientOptions>(builder.Configuration.GetSection("Pbft:Client"));
         using var web = builder.Build();
         await web.StartAsync(Cancelled);
