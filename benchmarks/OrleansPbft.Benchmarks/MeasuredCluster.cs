@@ -249,7 +249,14 @@ internal sealed class MeasuredCluster : FederationRig<Process>, IDisposable
             _ when HasMetrics => [.. base.ArgumentsOf(replica), $"--Pbft:Monitoring:Urls={MonitoringOf(replica)}"],
             _ when !IsLocal => base.ArgumentsOf(replica),
             ClusterKind.LocalInMemory => [.. local, "--Pbft:JournalDirectory=:memory:"],
-            _ => [.. local, $"--Pbft:JournalDirectory={Folder}/data"],
+            // Development founds a cluster, and is understood by the releases that have no AllowNewCluster.
+            _ =>
+            [
+                .. local,
+                $"--Pbft:JournalDirectory={Folder}/data",
+                "--Environment=Development",
+                "--Pbft:FaultInjection:Enabled=false",
+            ],
         };
     }
 

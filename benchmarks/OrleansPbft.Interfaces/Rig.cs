@@ -51,6 +51,7 @@ internal sealed class Rig : IAsyncDisposable
                 options.Services = [PbftServices.Grains, PbftServices.KeyValueStore];
                 options.RoleAuthorities = [new() { Domain = Domain, Keys = [authority.ClientId] }];
                 options.LedgerMiB = 1024;
+                options.AllowNewCluster = true;
             }
         );
     }

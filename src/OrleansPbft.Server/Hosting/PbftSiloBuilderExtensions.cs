@@ -26,7 +26,8 @@ public static class PbftSiloBuilderExtensions
 
     /// <summary>
     /// Runs a local cluster: all replicas in this process, for development and tests. It starts only once
-    /// <see cref="PbftOptions.JournalDirectory"/> names a directory for its keys and its state, or memory.
+    /// <see cref="PbftOptions.JournalDirectory"/> names a directory for its keys and its state, or memory. Outside
+    /// Development, the first start with a directory needs <see cref="PbftOptions.AllowNewCluster"/>.
     /// </summary>
     /// <param name="builder">The silo's builder. The silo must be the only silo of its Orleans cluster.</param>
     /// <param name="configure">Sets options, after the configuration section <c>Pbft</c> has been applied.</param>
@@ -53,8 +54,13 @@ public static class PbftSiloBuilderExtensions
         {
             var options = provider.GetRequiredService<IOptions<PbftOptions>>().Value;
             return new CallerKey(() =>
-                options.HasJournals ? LocalKeys.LoadOrCreateClient(options.JournalDirectory) : KeyPair.Create()
-            );
+            {
+                if (!options.HasJournals)
+                    return KeyPair.Create();
+                provider.GetRequiredService<CurrentEpoch>(); // founds the cluster, with this key
+                LocalKeys.AddUnusedClientKey(options);
+                return LocalKeys.LoadClient(options.JournalDirectory);
+            });
         });
         builder.Services.TryAddSingleton<LocalJournals>();
         builder.Services.AddSingleton<INodeProvider, LocalNodeProvider>();

@@ -132,6 +132,7 @@ internal static class SiloRunner
               --Pbft:Service=Grains,KeyValueStore   the services to run, with commas
               --Urls=http://127.0.0.1:5081          the address to listen on
               --Pbft:JournalDirectory=FOLDER        keep the data there instead of in {LocalStorage.DefaultDirectory}; {PbftOptions.InMemory} keeps nothing
+              --Pbft:AllowNewCluster=true           found a cluster if that folder has none; the default in Development
               --Pbft:Monitoring:Urls=URL            serve health and Prometheus metrics there, such as {MonitoringServer.ExampleUrl}
               --Pbft:Telemetry:Console=true         print each traced span (in Development)
               --Pbft:Telemetry:SampleRatio=1        trace every request

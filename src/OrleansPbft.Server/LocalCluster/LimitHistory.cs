@@ -35,8 +35,11 @@ internal sealed class LimitHistory
         }
     }
 
+    /// <summary>The values with which the file ends; null if there is no file.</summary>
+    public ProtocolOptions? Last => _changes is [.., var (_, last)] ? last : null;
+
     /// <summary>True if the file ends with the values of this start.</summary>
-    public bool IsCurrent => _changes is [.., var (_, last)] && last == _current;
+    public bool IsCurrent => Last == _current;
 
     /// <summary>Throws if the journals have batches, and a lost file leaves open which version they have.</summary>
     /// <param name="highest">The highest sequence number in any journal.</param>

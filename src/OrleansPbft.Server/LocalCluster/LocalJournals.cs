@@ -73,6 +73,7 @@ internal sealed class LocalJournals(
             Access(replica, new BootstrapMarker(PathOf(replica)).Delete);
         foreach (var (replica, directory) in _directories)
             Access(replica, () => Record(directory, identity));
+        JournalAccessException.Guard(root, () => LocalKeys.AddUnusedClientKey(options.Value));
         // This one atomic write is the switch to a new format version. No replica has run yet, so an older build can
         // still use everything that was written before it.
         if (!limits.IsCurrent)

@@ -9,8 +9,8 @@ using OrleansPbft.Storage;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Manages the keys of a local cluster that keeps its state in journals on disk. The first start creates the keys, and
-/// later starts read them.
+/// Manages the keys of a local cluster that keeps its state in journals on disk. The start that founds the cluster
+/// creates the keys, and later starts read them.
 /// </summary>
 internal static class LocalKeys
 {
@@ -24,7 +24,7 @@ internal static class LocalKeys
         var options = settings.ToProtocolOptions();
         var roleAuthority = RoleAuthorityList.Parse(settings.RoleAuthority);
         keys ??= settings.HasJournals
-            ? LoadOrCreate(settings.JournalDirectory, settings.Replicas, roleAuthority)
+            ? LoadOrCreate(settings, roleAuthority)
             : [.. Enumerable.Range(0, settings.Replicas).Select(static _ => KeyPair.Create())];
         var origin = settings.HasJournals
             ? JournalAccessException.Guard(settings.JournalDirectory, () =>
@@ -40,41 +40,41 @@ internal static class LocalKeys
         );
     }
 
-    /// <summary>Reads the keys of n replicas, or makes them if there are none.</summary>
+    /// <summary>Reads the keys of n replicas, or founds a cluster if there is none and the settings allow it.</summary>
+    /// <exception cref="JournalLostException">There is no cluster, or the key of its silo is missing.</exception>
     /// <exception cref="JournalMismatchException">
     /// The keys belong to a cluster of another size or role authority, or are missing although there are journals.
     /// </exception>
     /// <exception cref="JournalAccessException">
     /// A key cannot be read or written, its file holds no key, or others than its owner can open it.
     /// </exception>
-    public static ImmutableArray<KeyPair> LoadOrCreate(
-        string journalDirectory,
-        int replicas,
-        RoleAuthorityList roleAuthority
-    )
+    private static ImmutableArray<KeyPair> LoadOrCreate(PbftOptions settings, RoleAuthorityList roleAuthority)
     {
         try
         {
-            return LoadOrCreateAll(journalDirectory, replicas, roleAuthority);
+            return LoadOrCreateAll(settings, roleAuthority);
         }
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or CryptographicException)
         {
-            throw new JournalAccessException(journalDirectory, failure);
+            throw new JournalAccessException(settings.JournalDirectory, failure);
         }
     }
 
-    /// <summary>
-    /// Reads the key of the silo's own client, or makes it. The keys of the replicas must be there already.
-    /// </summary>
-    public static KeyPair LoadOrCreateClient(string journalDirectory) =>
-        KeyFile.LoadOrCreate(Path.Combine(journalDirectory, Folder, "client.pem"));
+    /// <summary>Reads the key of the silo's own client. <see cref="CreateCluster"/> must have run.</summary>
+    public static KeyPair LoadClient(string journalDirectory) => KeyFile.Load(ClientKeyIn(journalDirectory));
 
-    private static ImmutableArray<KeyPair> LoadOrCreateAll(
-        string journalDirectory,
-        int replicas,
-        RoleAuthorityList roleAuthority
-    )
+    /// <summary>Makes the silo's key for a cluster of an earlier release that has never needed one.</summary>
+    /// <exception cref="JournalLostException">The cluster has had such a key.</exception>
+    public static void AddUnusedClientKey(PbftOptions settings)
     {
+        RequireClientKey(settings);
+        if (ClientKeyIn(settings.JournalDirectory) is var path && !File.Exists(path))
+            KeyFile.LoadOrCreate(path).Dispose();
+    }
+
+    private static ImmutableArray<KeyPair> LoadOrCreateAll(PbftOptions settings, RoleAuthorityList roleAuthority)
+    {
+        var (journalDirectory, replicas) = (settings.JournalDirectory, settings.Replicas);
         var folder = Path.Combine(journalDirectory, Folder);
         if (!Directory.Exists(folder))
         {
@@ -82,6 +82,14 @@ internal static class LocalKeys
             {
                 throw new JournalMismatchException(
                     $"{journalDirectory} has journals, but their keys in {folder} are missing. Put that folder back. Nothing was changed."
+                );
+            }
+
+            if (!settings.AllowNewCluster)
+            {
+                throw new JournalLostException(
+                    $"There is no cluster in {Path.GetFullPath(journalDirectory)}. Nothing was changed. If its data is elsewhere, start in that folder, mount its volume, or set Pbft:JournalDirectory. "
+                        + "To found a new, empty cluster, start once with --Pbft:AllowNewCluster=true."
                 );
             }
 
@@ -100,8 +108,28 @@ internal static class LocalKeys
         if (RestoredJournals.IsUnused(journalDirectory)) // its first start compares all settings with the backup
             SaveRoleAuthority(folder, roleAuthority);
         RequireRoleAuthority(folder, roleAuthority);
+        RequireClientKey(settings);
         return [.. Enumerable.Range(0, replicas).Select(i => KeyFile.Load(PathOf(folder, i)))];
     }
+
+    /// <summary>Throws if the silo's own key is lost. The ids of calls over HTTP and through Orleans belong to that key.</summary>
+    private static void RequireClientKey(PbftOptions settings)
+    {
+        var path = ClientKeyIn(settings.JournalDirectory);
+        if (File.Exists(path))
+            return;
+        var limits = new LimitHistory(new DirectoryStorage(settings.JournalDirectory), settings.ToProtocolOptions());
+        if (limits.Last is { } last && FormatVersions.AlwaysHasLocalSiloKey(last))
+        {
+            throw new JournalLostException(
+                $"The silo's key in {Path.GetFullPath(path)} is missing. Nothing was changed. Put it back, because under a new key a repeated call would run again. "
+                    + "If it is gone for good, make another with 'pbft keys id --create FILE'."
+            );
+        }
+    }
+
+    private static string ClientKeyIn(string journalDirectory) =>
+        Path.Combine(journalDirectory, Folder, ConfigFolder.ClientKey);
 
     /// <summary>
     /// Throws if the role authority has changed since the first start. The authority is hashed into the cluster's id,
@@ -147,6 +175,8 @@ internal static class LocalKeys
             KeyFile.Save(PathOf(unfinished, i), key);
         }
 
+        using var client = KeyPair.Create();
+        KeyFile.Save(Path.Combine(unfinished, ConfigFolder.ClientKey), client);
         if (!roleAuthority.IsEmpty)
             SaveRoleAuthority(unfinished, roleAuthority);
         for (var i = 0; i < replicas; i++)

@@ -137,12 +137,19 @@ public sealed class PbftOptions
     /// <c>AddPbftLocalCluster</c> has no default. With <c>:memory:</c>, each start makes a new local cluster that
     /// stores nothing.
     /// </summary>
-    /// <remarks>The journals let all replicas restart without losing data. A missing directory is created.</remarks>
+    /// <remarks>The journals let all replicas restart without losing data.</remarks>
     /// <value>
     /// For a local cluster, a path relative to the working directory, or <see cref="InMemory"/>. For a member, a path
     /// relative to its folder.
     /// </value>
     public string JournalDirectory { get; set; } = "";
+
+    /// <summary>
+    /// Whether a local cluster is founded if its <see cref="JournalDirectory"/> has none. Set it only for the first
+    /// start, so that a wrong folder or a missing volume stops the silo. Other clusters ignore it.
+    /// </summary>
+    /// <value>True by default in the Development environment, false in every other.</value>
+    public bool AllowNewCluster { get; set; }
 
     /// <summary>
     /// The <see cref="JournalDirectory"/> of a local cluster that stores nothing, for tests and demonstrations. Each
@@ -192,7 +199,7 @@ public sealed class PbftOptions
     /// <param name="defaults">Sets the values that the section overrides.</param>
     internal void Bind(IConfiguration configuration, IHostEnvironment environment, Action<PbftOptions>? defaults = null)
     {
-        FaultInjection.Enabled = environment.IsDevelopment();
+        AllowNewCluster = FaultInjection.Enabled = environment.IsDevelopment();
         defaults?.Invoke(this);
         StrictConfiguration.Bind(configuration, Section, this, ConfigurationProblems, ForeignSections);
     }

@@ -105,6 +105,7 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
         ];
         var start = CreateStartInfo(command[0], command[1..]);
         start.Environment["Pbft__Client__OpenAccess"] = "All"; // TestHost.DefaultAccess overrides this
+        start.Environment["Pbft__AllowNewCluster"] = "true";
         foreach (var (name, value) in ShortLived.Concat([.. environment]))
             start.Environment[name] = value;
         return new(Process.Start(start)!);

@@ -17,7 +17,9 @@ internal static class TestHost
     /// <param name="settings">Settings, as on a command line.</param>
     public static IHost BuildSilo(Action<ISiloBuilder> configure, params string[] settings) =>
         new DirectoryStoppingHost(
-            Host.CreateEmptyApplicationBuilder(new() { Args = [$"--{OpenAccessKey}=All", .. settings] })
+            Host.CreateEmptyApplicationBuilder(
+                    new() { Args = [$"--{OpenAccessKey}=All", "--Pbft:AllowNewCluster=true", .. settings] }
+                )
                 .UseOrleans(silo =>
                 {
                     configure(silo.UseSmallDirectoryCache());

@@ -117,6 +117,60 @@ public sealed class DurabilityTests : IDisposable
         Assert.Single(statuses.Select(static status => status.StateDigest).Distinct());
     }
 
+    [Fact]
+    [Trait("Category", "Nightly")]
+    public async Task One_older_copy_of_a_journal_heals_and_two_are_refused()
+    {
+        await RunAsync();
+        foreach (var replica in (int[])[1, 2])
+            Copy($"replica-{replica}", $"old-{replica}");
+        await RunAsync();
+
+        Swap(1);
+        Swap(2);
+        var refusal = await Assert.ThrowsAsync<JournalLostException>(StartAsync);
+        Assert.Contains(
+            "An older copy counts as lost, and stands in for r1, r2",
+            refusal.Message,
+            StringComparison.Ordinal
+        );
+
+        Swap(2);
+        await RunAsync();
+
+        // The first has healed, so the second may now fall back.
+        Swap(2);
+        await RunAsync();
+
+        async Task RunAsync()
+        {
+            await using var silo = await StartAsync();
+            Assert.Equal(ReplyStatus.Executed, (await silo.Connect().SubmitAsync([0])).Reply.Status);
+            var statuses = await silo.Converge(silo.Cluster.Options.Cluster.All);
+            Assert.Single(statuses.Select(static status => status.StateDigest).Distinct());
+            Assert.All(statuses, static status => Assert.Null(status.HaltedBecause));
+        }
+
+        void Copy(string from, string to)
+        {
+            foreach (var file in Directory.GetFiles(PathOf(from), "*", SearchOption.AllDirectories))
+            {
+                var target = new FileInfo(Path.Combine(PathOf(to), Path.GetRelativePath(PathOf(from), file)));
+                target.Directory!.Create();
+                File.Copy(file, target.FullName);
+            }
+        }
+
+        void Swap(int replica)
+        {
+            Directory.Move(PathOf($"replica-{replica}"), PathOf("away"));
+            Directory.Move(PathOf($"old-{replica}"), PathOf($"replica-{replica}"));
+            Directory.Move(PathOf("away"), PathOf($"old-{replica}"));
+        }
+
+        string PathOf(string name) => Path.Combine(_directory.FullName, name);
+    }
+
     /// <summary>If more than f journals are lost, acknowledged operations may be lost with them.</summary>
     [Fact]
     [Trait("Category", "Nightly")]

@@ -97,7 +97,7 @@ public sealed class LocalRestoreTests : IDisposable
         WriteBackup(silo: key.ClientId);
         await RecoverAsync("--silo-key", PathOf("client.pem")).Says();
 
-        using var kept = LocalKeys.LoadOrCreateClient(Data);
+        using var kept = LocalKeys.LoadClient(Data);
         Assert.Equal(key.ClientId, kept.ClientId);
     }
 

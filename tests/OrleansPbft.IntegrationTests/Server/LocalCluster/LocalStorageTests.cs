@@ -48,6 +48,57 @@ public sealed class LocalStorageTests : IDisposable
         Assert.Equal((directory, isKept), (options.JournalDirectory, options.HasJournals));
     }
 
+    [Theory]
+    [InlineData("Production", "", false)]
+    [InlineData("Staging", "", false)]
+    [InlineData("Production", "true", true)]
+    [InlineData("Development", "", true)]
+    [InlineData("Development", "false", false)]
+    public void Outside_development_a_cluster_is_founded_only_on_request(string environment, string allows, bool founds)
+    {
+        var data = Path.Combine(_directory.FullName, "data");
+        var host = Host.CreateEmptyApplicationBuilder(
+            new() { EnvironmentName = environment, Args = [$"--Pbft:AllowNewCluster={allows}"] }
+        );
+        var options = new PbftOptions { JournalDirectory = data };
+        options.Bind(host.Configuration, host.Environment);
+
+        if (founds)
+        {
+            Assert.Equal(
+                LocalKeys.CreateCluster(options).Id,
+                LocalKeys.CreateCluster(new() { JournalDirectory = data }).Id
+            );
+            return;
+        }
+
+        var refusal = Assert.ThrowsAny<JournalException>(() => LocalKeys.CreateCluster(options));
+        Assert.Contains($"There is no cluster in {data}", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("--Pbft:AllowNewCluster=true", refusal.Message, StringComparison.Ordinal);
+        Assert.Empty(_directory.GetFileSystemInfos());
+    }
+
+    [Theory]
+    [InlineData(2, true)]
+    [InlineData(3, false)]
+    public void The_silos_key_is_made_later_only_for_data_of_an_earlier_release(int version, bool isMade)
+    {
+        var options = new PbftOptions { JournalDirectory = _directory.FullName, AllowNewCluster = true };
+        LocalKeys.CreateCluster(options);
+        var key = Assert.Single(_directory.GetFiles("client.pem", SearchOption.AllDirectories)).FullName;
+        File.Delete(key);
+        File.WriteAllText(Path.Combine(_directory.FullName, LimitHistory.FileName), $"1 8192 0 {version}\n");
+
+        var refusal = Record.Exception(() =>
+        {
+            LocalKeys.CreateCluster(options);
+            Assert.False(File.Exists(key)); // the start may still be refused, and must then change nothing
+            LocalKeys.AddUnusedClientKey(options);
+        });
+
+        Assert.Equal((isMade, !isMade), (File.Exists(key), refusal is JournalException));
+    }
+
     [Fact]
     public void A_member_cannot_choose_memory()
     {
@@ -82,7 +133,7 @@ public sealed class LocalStorageTests : IDisposable
     [InlineData(4, "f000000000000000000000000000000b")]
     public void Data_that_does_not_fit_tells_how_to_start_empty(int replicas, string authority)
     {
-        LocalKeys.CreateCluster(new() { JournalDirectory = _directory.FullName });
+        LocalKeys.CreateCluster(new() { JournalDirectory = _directory.FullName, AllowNewCluster = true });
 
         var refusal = Assert.ThrowsAny<JournalException>(() =>
             LocalKeys.CreateCluster(
