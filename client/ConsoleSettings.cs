@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Configuration;
 using OrleansPbft.Admin;
+using OrleansPbft.Client;
 using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole;
@@ -18,8 +19,21 @@ internal sealed class ConsoleSettings
     /// <summary>The token that the console sends. Prefer the environment variable <c>Pbft__Client__Token</c>.</summary>
     internal const string TokenKey = "Pbft:Client:Token";
 
-    public IConfiguration All { get; } =
-        new ConfigurationBuilder().AddConfiguration(In(AppContext.BaseDirectory)).AddEnvironmentVariables().Build();
+    /// <exception cref="InvalidDataException">The file is malformed, or a setting is misspelt.</exception>
+    public ConsoleSettings()
+        : this(
+            new ConfigurationBuilder().AddConfiguration(In(AppContext.BaseDirectory)).AddEnvironmentVariables().Build()
+        ) { }
+
+    /// <exception cref="InvalidDataException">A setting is misspelt.</exception>
+    public ConsoleSettings(IConfiguration all)
+    {
+        All = all;
+        if (ClientSettings.FindProblems(all.AsEnumerable()).ToArray() is [_, ..] problems)
+            throw new InvalidDataException(string.Join(' ', problems));
+    }
+
+    public IConfiguration All { get; }
 
     public string Endpoint => Get(EndpointKey) ?? DefaultEndpoint;
 
@@ -34,6 +48,16 @@ internal sealed class ConsoleSettings
     /// made.
     /// </summary>
     public string? Token => Get(TokenKey);
+
+    /// <summary>Says why <see cref="Folder"/> and <see cref="Endpoint"/> may not name the intended cluster; null if they do.</summary>
+    public string? FindProblemWithTarget() =>
+        Folder is not null ? TypedPath.FindProblem(FolderKey, Folder)
+        : Array.Find(["Folder", "Endpoints", "Endpoints:0"], name =>
+            Get($"{ClientSettings.Section}:{name}") is not null
+        )
+            is { } other
+            ? $"{ClientSettings.Section}:{other} names a cluster for applications, which the console does not use. Give --config or --endpoint, or set {FolderKey} or {EndpointKey} instead."
+        : null;
 
     /// <summary>Reads the appsettings.json in a folder.</summary>
     /// <inheritdoc cref="UserSettings.Load" path="/exception"/>

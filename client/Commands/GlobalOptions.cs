@@ -58,7 +58,7 @@ internal sealed class GlobalOptions
         {
             var settings = new ConsoleSettings();
             (endpoint, folder) = (settings.Endpoint, settings.Folder);
-            if (TypedPath.FindProblem(ConsoleSettings.FolderKey, folder) is { } problem)
+            if (settings.FindProblemWithTarget() is { } problem)
                 throw new UsageException(problem);
         }
 

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
@@ -18,6 +19,7 @@ public static class PbftClientServiceCollectionExtensions
     /// With a folder, the host starts even if the cluster is down. With an address, the host's start fails with a
     /// <see cref="PbftConnectionException"/> unless a silo answers. That silo is trusted to name the replicas' keys.
     /// Invalid options or files fail the start with the exceptions of <see cref="PbftClient.ConnectAsync"/>.
+    /// An unknown name in the section <c>Pbft:Client</c> fails it with an <see cref="OptionsValidationException"/>.
     /// </remarks>
     /// <param name="services">The host's services. In a silo, call <c>silo.AddPbftClient</c> instead.</param>
     /// <param name="configure">
@@ -79,6 +81,9 @@ public static class PbftClientServiceCollectionExtensions
 
     private static ClusterTarget LoadTarget(IServiceProvider host)
     {
+        var settings = host.GetService<IConfiguration>()?.AsEnumerable() ?? [];
+        if (ClientSettings.FindProblems(settings).ToArray() is [_, ..] problems)
+            throw new OptionsValidationException(ClientSettings.Section, typeof(PbftClientOptions), problems);
         var options = host.GetRequiredService<IOptions<PbftClientOptions>>().Value;
         return options is { Key: null, KeyFile: null, Folder: null }
             ? throw new ArgumentException(

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Options;
+using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
 using OrleansPbft.Server;
@@ -202,6 +203,7 @@ public sealed class PbftOptions
         AllowNewCluster = FaultInjection.Enabled = environment.IsDevelopment();
         defaults?.Invoke(this);
         StrictConfiguration.Bind(configuration, Section, this, ConfigurationProblems, ForeignSections);
+        ConfigurationProblems.AddRange(ClientSettings.FindProblems(configuration.AsEnumerable()));
     }
 
     /// <summary>The settings of the protocol, for a local cluster of <see cref="Replicas"/>.</summary>

@@ -6,7 +6,9 @@ var settings = new ConfigurationBuilder()
     .AddJsonFile("appsettings.json")
     .AddEnvironmentVariables()
     .AddCommandLine(args)
-    .Build();
+    .Build()
+    .GetSection("Pbft:Client")
+    .Get<Settings>(binder => binder.ErrorOnUnknownConfiguration = true)!;
 
 // This program plays four people, each with a key file of its own. Start it in the same folder as the silo.
 await using var authority = await ConnectAsync("authority.pem");
@@ -37,7 +39,14 @@ async Task<PbftClient> EnrollAsync(string keyFile, string name, params string[] 
 // A federation needs a client folder instead of an address.
 Task<PbftClient> ConnectAsync(string keyFile) =>
     PbftClient.ConnectAsync(
-        settings["Pbft:Client:Folder"] is { } folder
+        settings.Folder is { } folder
             ? new() { Folder = folder, KeyFile = keyFile }
-            : new() { Endpoints = [new(settings["Pbft:Client:Endpoint"]!)], KeyFile = keyFile }
+            : new()
+            {
+                Endpoints = [settings.Endpoint],
+                Token = settings.Token,
+                KeyFile = keyFile,
+            }
     );
+
+internal sealed record Settings(Uri Endpoint, string? Folder = null, string? Token = null);

@@ -21,6 +21,20 @@ public sealed class ScaleOutTests : IDisposable
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
     [Fact]
+    public async Task A_web_server_with_a_misspelt_setting_does_not_start()
+    {
+        var builder = Host.CreateEmptyApplicationBuilder(new() { Args = ["--Pbft:Client:KeyFiel=web.pem"] });
+        builder.Services.AddPbftClient().Configure<PbftClientOptions>(builder.Configuration.GetSection("Pbft:Client"));
+        using var web = builder.Build();
+
+        var refusal = await Assert.ThrowsAsync<Microsoft.Extensions.Options.OptionsValidationException>(() =>
+            web.StartAsync(Cancelled)
+        );
+
+        Assert.Contains("Did you mean KeyFile?", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Silos_with_and_without_a_replica_are_one_client_and_admit_no_stranger()
     {
         await using var cluster = new ScaleOutCluster(usesFederation: false);
