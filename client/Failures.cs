@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Backups;
 using OrleansPbft.ClientConsole.Clusters;
 using OrleansPbft.ClientConsole.Ledger;
@@ -21,7 +22,7 @@ internal static class Failures
             PbftRefusedException { StatusCode: 401 } refused => CommandOutput.Error(
                 ExitCode.Failure,
                 refused.Code,
-                $"{refused.Message} The console reads the token from the environment variable Pbft__Client__Token, or else from the file token in your member's folder, if that file contains only one token. It needs none for a silo of your own account that has made its token itself.",
+                $"{refused.Message} The console reads the token from the environment variable Pbft__Client__Token, or else from the file token in your member's folder, if that file contains only one token. It needs none for a silo of your own account that has made its token itself.{(SiloHttp.Token is null ? $" {LocalTokens.WhereSearched}" : "")}",
                 new { mayHaveExecuted = false }
             ),
             PbftOperationException { Details: { } thrown } failure => CommandOutput.Error(

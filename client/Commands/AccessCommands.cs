@@ -30,7 +30,7 @@ internal static class AccessCommands
                 : CommandOutput.Error(
                     ExitCode.NotFound,
                     "not-found",
-                    $"This account runs no silo at {silo} that has made a token. A silo makes none if it has Pbft:Http:Token or the file token, or if its HTTP API is open."
+                    $"This account runs no silo at {silo} that has made a token. {LocalTokens.WhereSearched} A silo makes none if it has Pbft:Http:Token or the file token, or if its HTTP API is open."
                 );
         });
 }

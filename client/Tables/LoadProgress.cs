@@ -95,6 +95,7 @@ internal sealed class LoadProgress : IDisposable
             FileShare.None,
             FileOptions.DeleteOnClose
         );
+        FileLock.Require(creating, path);
         var unfinished = $"{path}.{Guid.NewGuid():N}.new";
         try
         {
@@ -131,6 +132,7 @@ internal sealed class LoadProgress : IDisposable
         var file = File.OpenHandle(path, FileMode.Open, FileAccess.ReadWrite, FileShare.None);
         try
         {
+            FileLock.Require(file, path);
             return new(path, file);
         }
         catch

@@ -1,4 +1,6 @@
 using System.Net;
+using System.Text;
+using OrleansPbft.Core;
 using OrleansPbft.Security;
 
 namespace OrleansPbft.Client;
@@ -15,13 +17,21 @@ namespace OrleansPbft.Client;
 /// <param name="clientToken">Reaches only the client port. Null in a federation, and if that port is open.</param>
 internal sealed class LocalTokens(string? operatorToken, string? clientToken, IPEndPoint[] addresses)
 {
-    // Machines can share a home directory, but not their loopback addresses. A Mac changes its name with its network.
-    private static readonly string Extension = OperatingSystem.IsMacOS()
-        ? ".token"
-        : $".{Environment.MachineName}.token";
+    // Machines can share a home directory, but not their loopback addresses. So a file's name says where its silo runs:
+    // by an id that survives a change of the host's name, and by that name, which is all that 1.0.0 writes and reads.
+    // A Mac changes its name with its network.
+    private static readonly string MachineId = OperatingSystem.IsLinux() ? IdentifyLinux() : "";
+
+    private static string Extension => OperatingSystem.IsMacOS() ? ".token" : $".{Environment.MachineName}.token";
 
     /// <summary>The folder with the files of this account's silos; null if the account has no home directory.</summary>
     public static string? Folder => StateFolder.PathOf("tokens", Environment.GetEnvironmentVariable);
+
+    /// <summary>A sentence for the error of a program that has found no token.</summary>
+    public static string WhereSearched =>
+        Folder is { } folder
+            ? $"No token of a running silo at that address is in {folder}, which XDG_STATE_HOME or the home directory selects."
+            : "This account has no home directory in which to find the token of its own silo.";
 
     public string? Operator => operatorToken;
 
@@ -66,7 +76,7 @@ internal sealed class LocalTokens(string? operatorToken, string? clientToken, IP
         PrivateFiles.CreateDirectory(folder);
         foreach (var stale in FilesIn(folder).Where(static file => TryRead(file) is null))
             FileSharing.Retry(() => File.Delete(stale));
-        var path = Path.Combine(folder, $"{Guid.CreateVersion7():N}{Extension}");
+        var path = Path.Combine(folder, $"{Guid.CreateVersion7():N}{MachineId}{Extension}");
         return new Publication(
             path,
             FileLock.CreateHeld(path, $"{Operator}\n{Client}\n{string.Join<IPEndPoint>(' ', addresses)}")
@@ -77,9 +87,34 @@ internal sealed class LocalTokens(string? operatorToken, string? clientToken, IP
     private static IEnumerable<string> FilesIn(string? folder) =>
         Directory.Exists(folder)
             ? Directory
-                .EnumerateFiles(folder, $"*{Extension}", new EnumerationOptions())
+                .EnumerateFiles(folder, "*.token", new EnumerationOptions())
+                .Where(static path => IsOfThisMachine(Path.GetFileName(path)))
                 .OrderDescending(StringComparer.Ordinal)
             : [];
+
+    private static bool IsOfThisMachine(string name) =>
+        name.EndsWith(Extension, StringComparison.Ordinal)
+        || (MachineId.Length > 0 && name.Contains(MachineId, StringComparison.Ordinal));
+
+    /// <summary>Identifies the machine and the network namespace, because containers have loopback addresses of their own.</summary>
+    /// <returns>A part of a file's name; empty if the system does not tell.</returns>
+    private static string IdentifyLinux()
+    {
+        try
+        {
+            var machine = ((string[])["/etc/machine-id", "/proc/sys/kernel/random/boot_id"])
+                .Where(File.Exists)
+                .Select(static path => InputFile.ReadText(path, TextKind.Note).Trim())
+                .FirstOrDefault(static id => id.Length >= 32);
+            return machine is not null && new FileInfo("/proc/self/ns/net").LinkTarget is { } network
+                ? $".{Digest.Of(Encoding.UTF8.GetBytes($"OrleansPbft tokens {machine} {network}")).ToHex()[..16]}"
+                : "";
+        }
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or InvalidDataException)
+        {
+            return ""; // a sandbox hides these files, so only the host's name counts
+        }
+    }
 
     private static LocalTokens? TryRead(string path)
     {

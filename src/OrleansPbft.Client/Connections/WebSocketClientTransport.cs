@@ -311,7 +311,7 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
         status switch
         {
             HttpStatusCode.Unauthorized =>
-                $"The silo at {Name} {(_options.Token is null ? "admits clients of other accounts and machines only with a token" : "does not admit clients with this token")}. "
+                $"The silo at {Name} {(_options.Token is null ? $"admits clients of other accounts and machines only with a token. {LocalTokens.WhereSearched}" : "does not admit clients with this token.")} "
                     + "Put the silo's Pbft:Http:ClientToken into PbftClientOptions.Token, or for the console into Pbft__Client__Token. See 'pbft docs http-security'.",
             HttpStatusCode.MisdirectedRequest =>
                 $"The silo at {Name} now serves another cluster than {_membership.ClusterId}, because it was restarted or recovered. Restart the program that connects to it, or let that program create a new client.",

@@ -1,10 +1,16 @@
+using System.Runtime.InteropServices;
 using System.Text;
+using Microsoft.Win32.SafeHandles;
 
 namespace OrleansPbft.Security;
 
 /// <summary>A lock on a file. The operating system releases it when its process ends, for whatever reason.</summary>
-internal static class FileLock
+/// <remarks>On Unix this calls <c>flock</c> itself, because an environment variable can turn .NET's locks off.</remarks>
+internal static partial class FileLock
 {
+    private const int Shared = 1; // LOCK_SH
+    private const int Exclusive = 2; // LOCK_EX
+    private const int NonBlocking = 4; // LOCK_NB
     private const int WouldBlock = 11; // EWOULDBLOCK on Linux
     private const int WouldBlockMac = 35; // EWOULDBLOCK on macOS
 
@@ -39,6 +45,7 @@ internal static class FileLock
         var file = PrivateFiles.Create($"{path}.new", share: share);
         try
         {
+            Require(file.SafeFileHandle, file.Name);
             file.Write(Encoding.UTF8.GetBytes(text));
             file.Flush();
             FileSharing.Replace(file.Name, path);
@@ -61,8 +68,23 @@ internal static class FileLock
         return IsHeld(path) ? InputFile.ReadText(new FileStream(handle, FileAccess.Read), path, TextKind.Note) : null;
     }
 
+    /// <summary>Locks a file that was opened for writing with <see cref="FileShare.None"/>, until it is closed.</summary>
+    /// <exception cref="IOException">Somebody has the lock, or the file system has no locks.</exception>
+    public static void Require(SafeFileHandle file, string path) => Lock(file, path, Exclusive, isWritable: true);
+
+    private static void Lock(SafeFileHandle file, string path, int kind, bool isWritable)
+    {
+        if (OperatingSystem.IsWindows() || Flock(file, kind | NonBlocking) == 0)
+            return;
+        // A reader goes on if it cannot lock at all, as on NFS, where an exclusive lock needs write access.
+        var error = Marshal.GetLastPInvokeError();
+        if (isWritable || error == SharingViolation)
+            throw new IOException($"Could not lock '{path}': {Marshal.GetPInvokeErrorMessage(error)}.", error);
+    }
+
     private static FileStream? TryOpen(string path, FileAccess access, FileShare share)
     {
+        FileStream? file = null;
         try
         {
             var mode = access == FileAccess.Read ? FileMode.Open : FileMode.OpenOrCreate;
@@ -75,11 +97,19 @@ internal static class FileLock
             };
             if (mode != FileMode.Open && !OperatingSystem.IsWindows())
                 options.UnixCreateMode = PrivateFiles.OwnerOnly; // whoever can read a file can also lock it
-            return new(path, options);
+            file = new(path, options);
+            Lock(file.SafeFileHandle, path, share == FileShare.None ? Exclusive : Shared, file.CanWrite);
+            return file;
         }
-        catch (IOException failure) when (failure.HResult == SharingViolation)
+        catch (IOException failure)
         {
+            file?.Dispose();
+            if (failure.HResult != SharingViolation)
+                throw;
             return null;
         }
     }
+
+    [LibraryImport("libc", EntryPoint = "flock", SetLastError = true)]
+    private static partial int Flock(SafeHandle descriptor, int operation);
 }

@@ -74,6 +74,25 @@ public sealed class LocalTokensTests : IDisposable
     }
 
     [Fact]
+    public void The_token_is_found_after_the_host_is_renamed_but_not_on_another_machine()
+    {
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "Only Linux renames a host while its programs run.");
+        using var running = Publish("running");
+        var path = Assert.Single(Directory.GetFiles(Folder));
+        var parts = Path.GetFileName(path).Split('.');
+
+        Assert.Equal("running", FindAs($"{parts[0]}.{parts[1]}.former-name.token"));
+        Assert.Equal("running", FindAs($"{parts[0]}.{Environment.MachineName}.token")); // as 1.0.0 names it
+        Assert.Null(FindAs($"{parts[0]}.0123456789abcdef.other-machine.token"));
+
+        string? FindAs(string name)
+        {
+            File.Move(path, path = Path.Combine(Folder, name));
+            return Find();
+        }
+    }
+
+    [Fact]
     public void The_options_of_a_client_do_not_print_its_token() =>
         Assert.DoesNotContain(
             "secret",
