@@ -178,13 +178,16 @@ pack() {
     --exclude 'LOG*' --exclude 'OPTIONS*' --exclude owner --exclude '*.new' --exclude 'silo.*' "${@:2}"
 }
 
-# upgrade_grains EDITION [--allow-removal]: follows the guide to upgrades.
+# The releases up to 1.0.0 ask for no choice about a migrated value's past.
+chooses_pasts() { [[ $(pbft cluster upgrade check --help) == *--keep-past* ]]; }
+
+# upgrade_grains EDITION [--allow-removal [--keep-past NAME]]: follows the guide to upgrades.
 upgrade_grains() {
   local member
   for member in "${members[@]}"; do
     as_member "$member" cluster upgrade check "${@:2}" -- "$work/$build/dotnet" "$(application "$1")"
   done
-  as_member replica-0 cluster upgrade propose "${@:2}" --json | approve
+  as_member replica-0 cluster upgrade propose "${@:2:1}" --json | approve
   await "the silos have ended for the upgrade" silos_have_ended
   pbft cluster start -- "$work/$build/dotnet" "$(application "$1")"
 }
@@ -200,7 +203,9 @@ tell_story() {
   step "$kind: edition 2"
   if [ "$kind" = local ]; then
     stop_local
-    start_local 2 --Pbft:AllowRemovals field:Vessel.0
+    start_local 2 --Pbft:AllowRemovals field:Vessel.0,keep-past:field:Vessel.0
+  elif chooses_pasts; then
+    upgrade_grains 2 --allow-removal --keep-past field:Vessel.0
   else
     upgrade_grains 2 --allow-removal
   fi

@@ -177,6 +177,7 @@ internal sealed class MeasuredCluster : FederationRig<Process>, IDisposable
             "upgrade",
             "check",
             "--allow-removal",
+            "--hide-past=*",
             "--",
             "dotnet",
             Path.GetFullPath(next.Assembly)

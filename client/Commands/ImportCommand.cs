@@ -30,6 +30,7 @@ internal static class ImportCommand
             "--allow-removal",
             "Accept lines with data that the build removes, such as retired fields or a grain type."
         );
+        var pasts = new PastOptions(command);
         var defaultDomain = command.AddOption<string?>(
             "--default-domain",
             "domain",
@@ -54,6 +55,7 @@ internal static class ImportCommand
                 Import = source.FullName,
                 AllowsDefaults = parse.GetValue(allowsDefaults),
                 AllowsRemovals = parse.GetValue(allowsRemovals),
+                PastChoices = pasts.Read(parse),
                 DefaultDomain = parse.GetValue(defaultDomain),
                 Inheritance = inheritance.Read(parse),
             };

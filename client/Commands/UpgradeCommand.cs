@@ -54,6 +54,7 @@ internal static class UpgradeCommand
             $"The data. By default a new backup. {BackupInput.Help}"
         );
         var allowsRemovals = command.AddFlag("--allow-removal", "Consent to the removals that the check lists.");
+        var pastOptions = new PastOptions(command);
         var member = new MemberOptions(context, command, signs: false);
         return context.WithAction(command, async (parse, cancelled) =>
         {
@@ -74,31 +75,44 @@ internal static class UpgradeCommand
             var result = await silo.RunAsync(parse.GetRequiredValue(build), task, context.Io, cancelled);
             var (program, removals) = (result.Program, result.Removals ?? []);
             var difference = current.DescribeDifference(program);
+            var (pasts, chosen) = (result.Pasts ?? [], pastOptions.Read(parse));
             var json = new
             {
                 difference,
                 data.Id.Sequence,
                 program,
                 removals = removals.ToDictionary(static removal => removal.Name, static removal => removal.Description),
+                pasts,
                 work = result.Report,
             };
             // The agreed program can have removals that nobody has approved, such as a type that was first called too late.
             var open = current.Removals.FindMissing(removals.Where(static removal => removal.TouchesData));
             var consents = parse.GetValue(allowsRemovals);
             const string Remedy = "If that is intended, repeat the check with --allow-removal.";
-            if (difference is null && (open is [] || !consents))
+            if (
+                difference is null
+                && (open is [] || !consents)
+                && chosen.All(static choice => choice == PastChoice.HideOthers)
+            )
                 return CommandOutput.Done(
                     [
                         "This build has the agreed program, so it needs no vote. Restart the silos with it, one at a time.",
                         .. open is [] ? [] : Removal.Refuse(open, Remedy).Split('\n'),
+                        .. PastChoice.Describe([], pasts),
                     ],
                     json
                 );
             if (removals is not [] && !consents)
                 throw new OfflineTaskException(Removal.Refuse(removals, Remedy));
+            var choices = PastChoice.Resolve(
+                new(chosen),
+                removals,
+                pasts.Keys,
+                "Repeat the check, and name each with --keep-past or --hide-past."
+            );
             NextProgram.Save(
                 folder,
-                NextProgram.WithRemovals(program, removals.Select(static removal => removal.Name))
+                NextProgram.WithRemovals(program, removals.Select(static removal => removal.Name).Concat(choices))
             );
             return CommandOutput.Done(
                 [
@@ -108,6 +122,7 @@ internal static class UpgradeCommand
                     $"It reads all {data.Entries} entries of the state at {data.Id.Sequence}, and "
                         + (removals is [] ? "loses no value of a grain." : "makes these removals:"),
                     .. removals.Select(static removal => $"  * {removal}"),
+                    .. PastChoice.Describe(choices, pasts),
                     .. result.Report is [] ? [] : (string[])["After the upgrade:"],
                     .. result.Report.Select(static work => $"  * {work}"),
                     "One member runs 'cluster upgrade propose'. Before you approve that, install this build so that the silo's next start runs it.",
@@ -134,12 +149,14 @@ internal static class UpgradeCommand
             {
                 var program = NextProgram.Load(member.FolderOf(parse))
                     ?? throw new UsageException("Run 'cluster upgrade check' with the new build first.");
-                if (
-                    program.Keys.Where(Setting.IsRemoval).ToArray() is [_, ..] removals
-                    && !parse.GetValue(allowsRemovals)
-                )
+                var removals = program
+                    .Keys.Where(Setting.IsRemoval)
+                    .Select(static name => name[Setting.Removal.Length..])
+                    .Where(static name => !PastChoice.IsChoice(name))
+                    .ToArray();
+                if (removals is not [] && !parse.GetValue(allowsRemovals))
                     throw new UsageException(
-                        $"This build removes data: {string.Join(", ", removals.Select(static name => name[Setting.Removal.Length..]))}. To propose that, add --allow-removal."
+                        $"This build removes data: {string.Join(", ", removals)}. To propose that, add --allow-removal."
                     );
                 foreach (
                     var name in edit.Current.Program.Keys.Concat(edit.Current.Settings.Keys.Where(Setting.IsRemoval))

@@ -12,7 +12,7 @@ internal sealed class LedgerReaders(
     GrainClasses classes,
     RoleAuthorityList authority,
     ClusterId cluster,
-    GrainFormat format
+    ProtocolOptions options
 )
 {
     /// <summary>Arguments and results tell as much as the values in a history do, so they need the same rights.</summary>
@@ -43,9 +43,9 @@ internal sealed class LedgerReaders(
         EventPosition position = new(recorded.Sequence, recorded.Position, int.MaxValue);
         var (type, key) = subject;
         if (
-            new RemovalTimes(state).Find(type)?.IsAfter(recorded.Time.Microseconds, recorded.Sequence.Value) == true
+            IsRemoved(type, recorded, isOwn)
             || Array.Exists(keys, shown => position < FindErasure(new(type, shown)))
-            || (format.HidesRemovals && IsOfFeed(call))
+            || IsOfFeed(call)
         )
             return false;
         return isOwn
@@ -96,6 +96,19 @@ internal sealed class LedgerReaders(
             : (type, null);
     }
 
+    /// <summary>True if a call may have data that an upgrade has removed since, and whose past is hidden.</summary>
+    private bool IsRemoved(string type, RecordedCall recorded, bool isOwn)
+    {
+        var (time, sequence) = (recorded.Time.Microseconds, recorded.Sequence.Value);
+        if (classes.Find(type) is not { } grain)
+            return (type is [not '~', ..] && recorded.Result.Status == ExecutionStatus.Done) // so the type has existed
+                || new RemovalTimes(state).Of(type).Any(removal => removal.IsAfter(time, sequence));
+
+        // A local cluster has no epochs that bound a removal without a time. Its callers must still get new receipts.
+        var isRecent = RemovedPast.IsOfThisEpoch(sequence, options) || (isOwn && options.Start == default);
+        return new RemovedPast(state, grain).FindHiding(time, sequence, isRecent) is not [];
+    }
+
     /// <remarks>FormatVersion 1 has left no mark, but a history begins with the call that has erased it.</remarks>
     private EventPosition? FindErasure(GrainPath grain) =>
         new ErasureMark(state, grain).Position
@@ -108,7 +121,7 @@ internal sealed class LedgerReaders(
     private bool Allows(GrainClass grain, string? key, ClientId reader, EventPosition position)
     {
         var (owners, client) = (
-            new OwnerStore(state, classes, format),
+            new OwnerStore(state, classes, GrainFormat.Of(options)),
             new ClientDirectory(state, authority).Find(reader)
         );
         var lacking = Array.FindAll(Rights, right =>

@@ -190,7 +190,7 @@ internal sealed class ReplicatedGrainService
     }
 
     bool ILedgerAccess.MayRead(ClientId reader, RecordedCall call) =>
-        new LedgerReaders(Values, _classes, RoleAuthority, Cluster, GrainFormat.Of(Options)).MayRead(reader, call);
+        new LedgerReaders(Values, _classes, RoleAuthority, Cluster, Options).MayRead(reader, call);
 
     bool ILedgerAccess.IsNamed(ClientId client) => ClientDirectory.Contains(Values, client);
 

@@ -32,6 +32,9 @@ internal interface IGrainImport
     /// <summary>Lists what the classes remove of the checked lines.</summary>
     Removal[] FindRemovals();
 
+    /// <inheritdoc cref="UpgradePreview.Pasts"/>
+    Dictionary<string, bool> FindPasts();
+
     /// <summary>Completes the state, and returns sentences about what the new cluster lacks, or has yet to compute.</summary>
     string[] EndChecking();
 }

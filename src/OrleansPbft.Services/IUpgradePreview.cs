@@ -8,7 +8,11 @@ namespace OrleansPbft.Services;
 /// A sentence for each migration and each fill of an index that the upgrade begins, and for each change that endangers
 /// work under way.
 /// </param>
-internal sealed record UpgradePreview(string[] Losses, Removal[] Removals, string[] Work);
+internal sealed record UpgradePreview(string[] Losses, Removal[] Removals, string[] Work)
+{
+    /// <summary>For the removals of earlier migrations, whether their past is readable.</summary>
+    public Dictionary<string, bool> Pasts { get; init; } = [];
+}
 
 /// <summary>A service whose new build can remove stored data on purpose.</summary>
 internal interface IUpgradePreview

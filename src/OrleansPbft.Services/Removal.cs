@@ -16,6 +16,9 @@ internal sealed record Removal(string Name, string Description, bool TouchesData
 
     public const string Manual = "See 'pbft docs upgrades remove-data'.";
 
+    /// <summary>True if a migration reads the value, so that the members must also make a <see cref="PastChoice"/>.</summary>
+    public bool IsMigrated { get; init; }
+
     /// <summary>Makes a name that fits a setting and a list with commas.</summary>
     public static string NameOf(string kind, string subject) =>
         $"{kind}:{string.Concat(subject.EnumerateRunes().Select(static sign => sign.Value is > ' ' and <= '~' and not (',' or '%') ? $"{sign}" : Uri.EscapeDataString($"{sign}")))}";

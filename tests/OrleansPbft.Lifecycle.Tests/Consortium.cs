@@ -106,10 +106,31 @@ internal sealed class Consortium : IAsyncDisposable
             );
     }
 
+    /// <summary>Checks the running build, and returns whether the past of a migrated value is readable.</summary>
+    public async Task<bool> IsPastReadableAsync(string removal) =>
+        (await AdministerAsync(_members[0], ["cluster", "upgrade", "check", .. SiloCommand]))
+            .Json.GetProperty("pasts")
+            .GetProperty(removal)
+            .GetBoolean();
+
+    /// <summary>Lets a quorum change its choice about a migrated value's past. Only one member checks, and no silo restarts.</summary>
+    public async Task KeepPastAsync(string removal)
+    {
+        await AdministerAsync(
+            _members[0],
+            ["cluster", "upgrade", "check", "--allow-removal", "--keep-past", removal, .. SiloCommand]
+        );
+        await DecideAsync("cluster", "upgrade", "propose", "--allow-removal");
+        await WaitForAllAsync(silo => silo.WorkingEpoch == _epoch, $"work in epoch {_epoch}");
+    }
+
     public async Task UpgradeAsync()
     {
         _version++;
-        await AdministerAsync(_members[0], ["cluster", "upgrade", "check", "--allow-removal", .. SiloCommand]);
+        await AdministerAsync(
+            _members[0],
+            ["cluster", "upgrade", "check", "--allow-removal", "--hide-past=*", .. SiloCommand]
+        );
         // Each check starts a process, and would give the same file.
         foreach (var member in _members[1..])
             NextProgram.Save(_folders[member], NextProgram.Load(_folders[_members[0]])!);
@@ -167,6 +188,7 @@ internal sealed class Consortium : IAsyncDisposable
             lines,
             "--allow-defaults",
             "--allow-removal",
+            "--hide-past=*",
             .. FoundingOptions,
         ]);
     }

@@ -57,6 +57,26 @@ public sealed class PagedMigrationTests : IAsyncDisposable
         Assert.Equal(Enumerable.Range(0, Receipts), await Roll.Numbers());
     }
 
+    [Fact]
+    [Trait("Category", "Nightly")]
+    public async Task A_quorum_makes_a_hidden_past_readable_and_an_import_carries_that()
+    {
+        const string Migrated = "state:ReceiptRoll.receipts";
+        await _consortium.FoundAsync();
+        await ConnectAsync();
+        await Roll.Print(1);
+        await _consortium.UpgradeAsync();
+        await Roll.Print(1);
+        Assert.False(await _consortium.IsPastReadableAsync(Migrated));
+
+        await _consortium.KeepPastAsync(Migrated);
+        await Roll.Print(1);
+
+        Assert.True(await _consortium.IsPastReadableAsync(Migrated));
+        await _consortium.ImportAsync();
+        Assert.True(await _consortium.IsPastReadableAsync(Migrated));
+    }
+
     public async ValueTask DisposeAsync()
     {
         if (_client is not null)

@@ -69,7 +69,11 @@ internal sealed class StoredRoutes(Pair<GeneratedProgram> programs, DirectoryInf
             Options = new() { Cluster = new(4) },
         };
         var empty = new ReplicatedState(new() { Cluster = new(4) }, default, service);
-        var imported = new StateImport(empty, services, static _ => { }) { AllowsRemovals = true }
+        var imported = new StateImport(empty, services, static _ => { })
+        {
+            AllowsRemovals = true,
+            PastChoices = [Services.PastChoice.HideOthers],
+        }
             .Run(path)
             .State;
         return TestReplica.Export(new StateTable(new StateBuffer(imported).Tables[1]));

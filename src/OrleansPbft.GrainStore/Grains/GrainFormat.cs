@@ -15,8 +15,8 @@ internal readonly record struct GrainFormat(int Version)
     /// <summary>The time of each removal is stored.</summary>
     public bool RecordsRemovals => IsFrom(2);
 
-    /// <summary>Events, histories and the ledger are served without removed data.</summary>
-    public bool HidesRemovals => IsFrom(2);
+    /// <summary>Each removed value has its own time, and the members choose whether a migrated value's past stays readable.</summary>
+    public bool ChoosesPasts => IsFrom(3);
 
     /// <summary>The entries of histories have call ids.</summary>
     public bool RecordsCallIds => IsFrom(2);

@@ -173,7 +173,7 @@ internal sealed class MemberAgent(INodeEnvironment host, EpochManager epochs, No
             next.DescribeDifference(current.Program) is not null
             && NextProgram.FindOmitted(Folder.LoadNextProgram() ?? host.Program, next) is { } removal
         )
-            return $"This member's check has found the removal {removal}, which the proposal does not name. Run 'pbft cluster upgrade check' again. If that still lists it, the upgrade must be proposed again.";
+            return $"This member's check has consented to {removal}, which the proposal does not name. Run 'pbft cluster upgrade check' again. If that still lists it, the upgrade must be proposed again.";
         if (!_buildProblems.TryGetValue(next.Digest, out var problem))
             problem = _buildProblems[next.Digest] = epochs.TryBuild(next, identity);
         return problem;

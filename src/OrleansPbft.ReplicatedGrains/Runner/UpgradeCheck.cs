@@ -100,7 +100,10 @@ internal static class UpgradeCheck
         foreach (var feature in features)
             feature.FindLosses(check);
 
-        return new([.. losses.Values], check.FindRemovals(features), [.. check.Work]);
+        return new([.. losses.Values], check.FindRemovals(features), [.. check.Work])
+        {
+            Pasts = RemovedPast.FindChoices(values, classes, check.Format),
+        };
     }
 
     private static IEnumerable<ScheduledWork> WithSuccessors(ServiceState state, ScheduledWork first)

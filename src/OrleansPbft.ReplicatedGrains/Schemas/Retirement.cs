@@ -17,10 +17,7 @@ internal sealed record Retirement(string Name, object Owner, string Key, string?
         foreach (var key in grain.RetiredEvents.Where(key => recorded?.Find(SchemaKind.RetiredEvent, key) is null))
             yield return new(Removal.NameOf("event", $"{grain.Name}.{key}"), RetiredValues.Events, key);
 
-        var stored = schema
-            .Children.Where(static line => line.IsFacet || line.Kind == SchemaKind.Fields)
-            .SelectMany(schema.WithTypes)
-            .ToHashSet();
+        var stored = FindStoredTypes(schema).ToHashSet();
         foreach (var type in schema.All(SchemaKind.Class))
         {
             var isStored = stored.Contains(type);
@@ -48,8 +45,22 @@ internal sealed record Retirement(string Name, object Owner, string Key, string?
         }
     }
 
+    /// <summary>Lists the classes in a grain's fields, states and collections.</summary>
+    public static IEnumerable<SchemaLine> FindStoredTypes(SchemaLine schema) =>
+        schema
+            .Children.Where(static line => line.IsFacet || line.Kind == SchemaKind.Fields)
+            .SelectMany(schema.WithTypes)
+            .Where(static line => line.Kind == SchemaKind.Class)
+            .Distinct();
+
     /// <summary>Describes the removal of the keys that share a name.</summary>
-    public static Removal Describe(GrainClass grain, Retirement[] keys, RetiredValues values, bool hasSchema)
+    public static Removal Describe(
+        GrainClass grain,
+        Retirement[] keys,
+        RetiredValues values,
+        bool hasSchema,
+        GrainFormat format
+    )
     {
         var name = keys[0].Name;
         var found = Array.ConvertAll(keys, one => values.Find(grain.Name, one.FindCounted(grain), one.Key));
@@ -71,7 +82,10 @@ internal sealed record Retirement(string Name, object Owner, string Key, string?
         );
         if (Removal.BlocksCalls(name))
             effect += reader is null ? " No migration reads it." : $" The {reader} reads it first.";
-        return new(name, former is null ? effect : $"({former}) {effect}", hasSchema || count > 0);
+        return new(name, former is null ? effect : $"({former}) {effect}", hasSchema || count > 0)
+        {
+            IsMigrated = format.ChoosesPasts && reader is not null && Removal.BlocksCalls(name),
+        };
     }
 
     /// <summary>The owner under which <see cref="RetiredValues"/> counts the key.</summary>

@@ -76,11 +76,11 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
         && GetUpdate(new(grain), row).FindObstacle(call.Runner.Settings.Removals) is not null;
 
     /// <summary>Lists what the classes retire, and their schemas do not retire yet.</summary>
-    public IEnumerable<Removal> FindRemovals(RetiredValues values) =>
+    public IEnumerable<Removal> FindRemovals(RetiredValues values, GrainFormat format) =>
         from grain in classes.All
         let row = RowOf(grain)
         from keys in GetUpdate(new(grain), row).Retirements.GroupBy(static one => one.Name)
-        select Retirement.Describe(grain, [.. keys], values, hasSchema: !row.IsEmpty);
+        select Retirement.Describe(grain, [.. keys], values, hasSchema: !row.IsEmpty, format);
 
     /// <summary>True if a class had an observer of its own for the items with this name, and has removed that.</summary>
     public bool HasLostObserver(GrainClass grain, string item) =>
@@ -165,7 +165,8 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
     {
         foreach (var grain in classes.All.Where(grain => state.Keys($"{grain.Name}/").Any()))
         {
-            foreach (var subject in format.RecordsRemovals ? SubjectsOf(grain, GetUpdate(grain)) : [])
+            var update = GetUpdate(grain);
+            foreach (var subject in SubjectsOf(grain, update, format))
                 new RemovalTimes(state).AddImported(subject);
             var schema = new SchemaComparison(classes, grain, Find(grain), slots: []).Schema;
             foreach (var line in schema.Children.SelectMany(static type => type.Children))
@@ -175,6 +176,12 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
             }
 
             state.Put(grain.SchemaKey, $"{schema}");
+            if (format.ChoosesPasts)
+                new RemovedPast(state, grain).Record(
+                    new(grain.Name, RemovalTime.Undated, Sequence: 0),
+                    update.Retirements,
+                    RemovalConsent.None
+                );
         }
     }
 
@@ -201,19 +208,35 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
         }
     }
 
-    /// <summary>Lists what <see cref="RemovalTimes"/> must record for an update.</summary>
-    private static string[] SubjectsOf(GrainClass grain, SchemaUpdate update) =>
-        [
-            .. update.RemovesData ? (string[])[grain.Name] : [],
-            .. from name in update.FormerNames
-            where grain.History is not null
-            select RemovalTimes.NameIn(grain.Name, name),
-        ];
+    /// <summary>Stores the members' choices about the past, and the times of the removals of earlier FormatVersions.</summary>
+    public void UpdatePasts(RunningCall call)
+    {
+        foreach (var grain in classes.All.Where(_ => call.Format.ChoosesPasts))
+        {
+            if (new RemovedPast(state, grain) is var past && !past.IsOutdated(call.Runner.Settings.Removals))
+                continue;
+            past.Record(RemovalTime.Of(grain.Name, call.Ordered!.Context), added: [], call.Runner.Settings.Removals);
+            foreach (var feature in call.Runner.Features)
+                feature.OnSchemaChanged(call, grain, []);
+        }
+    }
 
-    private static SchemaLine? Decode(ReadOnlyMemory<byte> row) =>
+    /// <exception cref="InvalidDataException">The row is malformed.</exception>
+    public static SchemaLine? Decode(ReadOnlyMemory<byte> row) =>
         row.IsEmpty ? null
         : SchemaLine.Parse(Formats.Text.Decode(row) ?? "") is [var schema] ? schema
         : throw new InvalidDataException("The schema must describe exactly one grain.");
+
+    /// <summary>Lists what <see cref="RemovalTimes"/> must record for an update, beside the <see cref="RemovedPast"/>.</summary>
+    private static string[] SubjectsOf(GrainClass grain, SchemaUpdate update, GrainFormat format) =>
+        [
+            .. update.RemovesData && format is { RecordsRemovals: true, ChoosesPasts: false }
+                ? (string[])[grain.Name]
+                : [],
+            .. from name in update.FormerNames
+            where grain.History is not null && format.RecordsRemovals
+            select RemovalTimes.NameIn(grain.Name, name),
+        ];
 
     private static IEnumerable<(string Member, string Text)> PartsOf(SchemaLine schema) =>
         schema
@@ -235,8 +258,14 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
         if (call.Ordered is null)
             throw new OperationRejectedException("The first read after an upgrade must be ordered.");
         state.PutBytes(grain.SchemaKey, update.After);
-        foreach (var subject in call.Format.RecordsRemovals ? SubjectsOf(grain, update) : [])
+        foreach (var subject in SubjectsOf(grain, update, call.Format))
             new RemovalTimes(state).Add(subject, call.Ordered.Context);
+        if (call.Format.ChoosesPasts && update.RemovesData)
+            new RemovedPast(state, grain).Record(
+                RemovalTime.Of(grain.Name, call.Ordered.Context),
+                update.Retirements,
+                call.Runner.Settings.Removals
+            );
         if (update.ChangesReaders)
             state.Put(GrainRows.SchemaChanges + grain.Name, call.Ordered.Context.Timestamp.Microseconds);
         foreach (var feature in call.Runner.Features)

@@ -298,10 +298,13 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     /// <param name="lines">The text of an <see cref="Export"/>, or of <c>pbft backup export</c>.</param>
     /// <param name="allowedRemovals">
     /// The names of the removals to which you consent, such as <c>field:Account.0</c> or <c>type:Applicant</c>, or
-    /// <c>*</c> for all. A refusal lists the names.
+    /// <c>*</c> for all. A refusal lists the names. A value that a migration reads also needs a choice about its past in
+    /// histories, such as <c>keep-past:field:Account.0</c> or <c>hide-past:field:Account.0</c>. With <c>*</c>, a past without
+    /// a choice is hidden.
     /// </param>
     /// <exception cref="InvalidDataException">
-    /// A line is malformed, these classes would lose or misread a value, or a removal is not allowed. Nothing has changed.
+    /// A line is malformed, these classes would lose or misread a value, a removal is not allowed, or a choice is missing
+    /// or wrong. Nothing has changed.
     /// </exception>
     /// <exception cref="ArgumentNullException">An argument is null.</exception>
     public void Import(string lines, params string[] allowedRemovals)
@@ -318,7 +321,13 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
                 );
             if (new RemovalConsent(allowedRemovals).FindMissing(preview.Removals) is [_, ..] missing)
                 throw new InvalidDataException(Removal.Refuse(missing, $"Pass their names to {nameof(Import)}."));
-            Restore(lines, imported, [.. preview.Removals.Select(static removal => removal.Name)]);
+            var choices = PastChoice.Resolve(
+                new(allowedRemovals.Select(static name => name is "*" ? PastChoice.HideOthers : name)),
+                preview.Removals,
+                preview.Pasts.Keys,
+                $"Also pass each name to {nameof(Import)} after '{PastChoice.Keep}' or '{PastChoice.Hide}'."
+            );
+            Restore(lines, imported, [.. preview.Removals.Select(static removal => removal.Name), .. choices]);
         }
     }
 

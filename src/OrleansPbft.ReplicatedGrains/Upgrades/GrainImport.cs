@@ -90,6 +90,8 @@ internal sealed class GrainImport(
         ];
     }
 
+    public Dictionary<string, bool> FindPasts() => RemovedPast.FindChoices(State, classes, Format);
+
     /// <summary>The first pass: writes the key and value of one line to the store.</summary>
     /// <exception cref="InvalidDataException">The line cannot be imported.</exception>
     public void Write(Row entry)

@@ -39,11 +39,12 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
             var settings = program.Identify().ToSettings();
             // The journals have the outcomes of all calls, so this need not be the build that the cluster ran.
             var state = recovery.Run(configuration => services.Create(ClusterOf(file.UpTo(configuration.Epoch))));
-            if (
-                !task.IsRecovery
-                && program.Preview(progress.Watch("checking the state", state)) is var (losses, removals, work)
-            )
-                return new(settings, work, [.. losses, .. FindRefusals(file, state)]) { Removals = removals };
+            if (!task.IsRecovery && program.Preview(progress.Watch("checking the state", state)) is { } preview)
+                return new(settings, preview.Work, [.. preview.Losses, .. FindRefusals(file, state)])
+                {
+                    Removals = preview.Removals,
+                    Pasts = preview.Pasts,
+                };
             SaveState(directory, file, state, progress);
             return new(settings, [.. recovery.Report], [])
             {
@@ -79,6 +80,7 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
         {
             DefaultDomain = task.DefaultDomain,
             AllowsRemovals = task.AllowsRemovals,
+            PastChoices = task.PastChoices ?? [],
             Inheritance = task.Inheritance ?? KeyInheritance.Default,
         };
         var (state, report) = import.Run(task.Import!, task.AllowsDefaults);
@@ -86,9 +88,12 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
             new ClusterConfiguration(
                 ConfigurationChanges.Of([
                     .. draft.Founding.Settings,
-                    .. import.Removals.Select(static removal =>
-                        KeyValuePair.Create(Setting.Removal + removal.Name, $"for the {Setting.Imported}")
-                    ),
+                    .. import
+                        .Removals.Select(static removal => removal.Name)
+                        .Concat(import.PastChoices)
+                        .Select(static name =>
+                            KeyValuePair.Create(Setting.Removal + name, $"for the {Setting.Imported}")
+                        ),
                     new(Setting.RecoveredFrom, Setting.Imported),
                     new(Setting.RecoveredSequence, $"{state.Sequence.Value}"),
                     new(Setting.RecoveredState, state.Digest.ToHex()),

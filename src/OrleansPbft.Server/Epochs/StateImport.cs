@@ -35,6 +35,9 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
     /// <summary>After <see cref="Run"/>, what the classes remove. The founding document must approve it.</summary>
     public Removal[] Removals { get; private set; } = [];
 
+    /// <summary>The founders' <see cref="PastChoice"/>s. After <see cref="Run"/>, those for the founding document.</summary>
+    public string[] PastChoices { get; set; } = [];
+
     public KeyInheritance Inheritance { get; set; } = KeyInheritance.Default;
 
     /// <summary>After <see cref="Run"/>, the keys that the lines list, and that the new cluster does not.</summary>
@@ -96,6 +99,13 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
         Removals = _grains?.FindRemovals() ?? [];
         if (Removals is not [] && !AllowsRemovals)
             throw new InvalidDataException(Removal.Refuse(Removals, "If that is intended, pass --allow-removal."));
+        var pasts = _grains?.FindPasts() ?? [];
+        PastChoices = PastChoice.Resolve(
+            new(PastChoices),
+            Removals,
+            pasts.Keys,
+            "Name each with --keep-past or --hide-past."
+        );
         var notes = _grains?.EndChecking() ?? [];
         var inheritance = InheritKeys();
         var (saved, options) = (Save(), empty.Options);
@@ -123,6 +133,7 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
                 .. notes,
                 .. missing.Select(static member => $"{member} It is set to its default."),
                 .. Removals.Select(static removal => $"The removal {removal}"),
+                .. PastChoice.Describe(PastChoices, pasts),
                 .. skipped == 0
                     ? Array.Empty<string>()
                     :

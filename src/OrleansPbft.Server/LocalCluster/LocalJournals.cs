@@ -173,6 +173,13 @@ internal sealed class LocalJournals(
                 .Select(static removal =>
                     $"{removal} To allow that, add {removal.Name} to Pbft:AllowRemovals. {Removal.Manual}"
                 ),
+            .. RemovalConsent
+                .Parse(options.Value.AllowRemovals)
+                .FindUnchosen(preview.Removals.Where(static removal => removal.TouchesData))
+                .Select(static removal =>
+                    $"A migration reads {removal.Name}. Choose whether its past stays readable in histories and the ledger: "
+                    + $"add {PastChoice.Keep}{removal.Name} or {PastChoice.Hide}{removal.Name} to Pbft:AllowRemovals. {PastChoice.Manual}"
+                ),
         ];
 
     /// <summary>

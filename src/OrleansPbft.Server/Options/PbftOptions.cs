@@ -163,8 +163,9 @@ public sealed class PbftOptions
     /// unlisted data fails to start, and prints the names. Other clusters ignore this setting: their members vote.
     /// </summary>
     /// <value>
-    /// Names such as <c>field:Account.0</c> and <c>type:Applicant</c>, or <c>*</c> for all. Empty by default. The setting
-    /// is <c>Pbft:AllowRemovals</c>.
+    /// Names such as <c>field:Account.0</c> and <c>type:Applicant</c>, or <c>*</c> for all. A value that a
+    /// migration reads also needs a choice, such as <c>keep-past:field:Account.0</c> or <c>hide-past:field:Account.0</c>.
+    /// Empty by default. The setting is <c>Pbft:AllowRemovals</c>.
     /// </value>
     public IReadOnlyList<string> AllowedRemovals { get; set; } = [];
 

@@ -33,9 +33,16 @@ internal sealed class ApplicationProgram(IServiceProvider provider, IReplicatedS
         var found = new UpgradePreview([], [], []);
         foreach (var (service, table) in services.Zip(state.OpenTables().Skip(1)))
         {
-            var (losses, removals, work) = (service as IUpgradePreview)?.Preview(table)
+            var next = (service as IUpgradePreview)?.Preview(table)
                 ?? new([.. (service as IEndorsedService)?.FindLosses(table) ?? []], [], []);
-            found = new([.. found.Losses, .. losses], [.. found.Removals, .. removals], [.. found.Work, .. work]);
+            found = new(
+                [.. found.Losses, .. next.Losses],
+                [.. found.Removals, .. next.Removals],
+                [.. found.Work, .. next.Work]
+            )
+            {
+                Pasts = found.Pasts.Concat(next.Pasts).ToDictionary(),
+            };
         }
 
         return found;

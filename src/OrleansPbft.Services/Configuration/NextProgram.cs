@@ -40,7 +40,7 @@ internal static class NextProgram
     public static string ApprovalFor(IReadOnlyDictionary<string, string> program) =>
         $"for {ConfigurationChanges.Of(program).Digest.ToHex()[..8]}";
 
-    /// <summary>Finds a removal of a checked build that an upgrade to that build must name, and does not; null for none.</summary>
+    /// <summary>Finds a removal or a choice of a checked build that an upgrade to that build must name, and does not; null for none.</summary>
     public static string? FindOmitted(IReadOnlyDictionary<string, string> checkedBuild, ClusterConfiguration next) =>
         next.DescribeDifference(checkedBuild) is not null
             ? null
@@ -49,7 +49,7 @@ internal static class NextProgram
                     Setting.IsRemoval(setting.Key) && next.Settings.GetValueOrDefault(setting.Key) != setting.Value
                 )
                 .Select(static setting => setting.Key[Setting.Removal.Length..])
-                .FirstOrDefault(Removal.BlocksCalls);
+                .FirstOrDefault(static name => Removal.BlocksCalls(name) || PastChoice.IsChoice(name));
 
     public static void Save(string folder, IReadOnlyDictionary<string, string> program) =>
         FileSync.ReplacePublic(Path.Combine(folder, ConfigFolder.NextProgram), file =>

@@ -41,6 +41,9 @@ internal sealed record OfflineTask(RecoverySources Sources, bool IsRecovery)
     /// <summary>True if the imported lines may have data that the classes remove.</summary>
     public bool AllowsRemovals { get; init; }
 
+    /// <summary>The founders' <see cref="PastChoice"/>s.</summary>
+    public string[]? PastChoices { get; init; }
+
     /// <summary>The domain of the imported names that show none.</summary>
     public string? DefaultDomain { get; init; }
 
@@ -97,6 +100,9 @@ internal sealed record OfflineResult(Dictionary<string, string> Program, string[
 
     /// <summary>After the check of a build, what that build removes.</summary>
     public Removal[]? Removals { get; init; }
+
+    /// <summary>After the check of a build, its <see cref="UpgradePreview.Pasts"/>.</summary>
+    public Dictionary<string, bool>? Pasts { get; init; }
 
     /// <summary>After an import, the result of <see cref="KeyInheritance.Apply"/>.</summary>
     public EarlierKey[]? EarlierKeys { get; init; }

@@ -84,7 +84,7 @@ public sealed class FrozenHarbourTests : IDisposable
         var ending = TestContext.Current.CancellationToken;
         var grains = new ReplicatedGrainTester(Grains);
         var export = Path.Combine(release, "export.jsonl");
-        grains.Import(await File.ReadAllTextAsync(export, ending), "field:Vessel.0");
+        grains.Import(await File.ReadAllTextAsync(export, ending), "field:Vessel.0", "keep-past:field:Vessel.0");
         grains.Client = FindClient(export, "clerk@port");
         var office = grains.GetGrain<IOffice>(Office.Name);
         await office.SetRate("NOK", 0.5m);
@@ -118,6 +118,7 @@ public sealed class FrozenHarbourTests : IDisposable
         );
         var import = ImportTests.CreateImport(Grains, new KeyValueStore(), new ClientRegister([]));
         import.AllowsRemovals = true;
+        import.PastChoices = [PastChoice.HideOthers];
 
         import.Run(lines, allowsDefaults: true);
 

@@ -52,7 +52,7 @@ public sealed class RemovalTests
         var next = new ReplicatedGrainTester(typeof(Migrated.Badge));
 
         var refusal = Assert.Throws<InvalidDataException>(() => next.Import(called.ExportRows(), names[1..]));
-        next.Import(called.ExportRows(), names);
+        next.Import(called.ExportRows(), [.. names, "hide-past:field:Badge.0"]);
 
         Assert.StartsWith($"These removals need consent:\n  * {names[0]} ", refusal.Message);
         Assert.Empty(Preview(next, typeof(Migrated.Badge)).Removals);

@@ -80,7 +80,7 @@ public static class Examples
     public static async Task Rehearse()
     {
         var grains = new ReplicatedGrainTester(typeof(Account));
-        grains.Import(File.ReadAllText("version-1.jsonl"), "*");
+        grains.Import(File.ReadAllText("version-1.jsonl"), "field:Account.0", "keep-past:field:Account.0");
         grains.RunScheduledWork();
 
         Assert.Equal(1.50m, await grains.GetGrain<IAccount>("alice").Balance());

@@ -6,10 +6,9 @@ internal static class EventClasses
     extension(StoredEvent stored)
     {
         /// <summary>Returns the event without what its publisher has retired; null if that is the whole class of the event.</summary>
-        public StoredEvent? WithoutRetired(GrainClass? publisher, GrainFormat format) =>
+        public StoredEvent? WithoutRetired(GrainClass? publisher) =>
             stored.FindRetirement(publisher) is not null ? null
-            : format.HidesRemovals
-            && publisher is not null
+            : publisher is not null
             && stored.FindType(publisher.KnownTypes) is { } type
             && publisher.Codecs.Of(type) is var codec
             && MemberFilter.HasRetired(codec)

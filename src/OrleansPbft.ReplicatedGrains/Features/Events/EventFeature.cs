@@ -95,7 +95,7 @@ internal sealed class EventFeature : CheckedFeature
                         && published.Position < new ErasureMark(transaction.State, sender).Position
                     )
                         ? null
-                        : published.WithoutRetired(PublisherOf(published), transaction.Format),
+                        : published.WithoutRetired(PublisherOf(published)),
                 findRetired ?? (published => published.FindRetiredMembers(PublisherOf(published)))
             );
             return ServiceJson.Encode(restrict?.Invoke(page) ?? page);

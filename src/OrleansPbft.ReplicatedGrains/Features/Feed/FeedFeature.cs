@@ -16,7 +16,7 @@ internal sealed class FeedFeature : CallFeature
         if (
             grain.FeedsHistory
             && call.Format.FeedsHistory
-            && (members is not [] || new RemovalTimes(call.State).Find(grain.Name) is not null)
+            && (members is not [] || new RemovalTimes(call.State).Of(grain.Name) is not [])
         )
             members = [.. members, ValueSource.History];
         if (grain.IsFed)

@@ -30,7 +30,7 @@ internal sealed class HistoryFeed(GrainTransaction transaction, GrainClass grain
 
     private readonly ServiceState _state = transaction.State;
 
-    private HistoryRedactor Redactor => field ??= new(_state, transaction.Classes, grain, transaction.Format);
+    private HistoryRedactor Redactor => field ??= new(transaction, grain);
 
     private ClassPeriods Periods => field ??= HistoryFeature.ReadPeriods(_state, transaction.Classes);
 

@@ -231,7 +231,7 @@ internal sealed class HistoryFeature : CheckedFeature
         var header = store.Header;
         if (header.Last == 0 && grain.History is null)
             throw new OperationRejectedException($"{grain.Name} keeps no history. Put [KeepHistory] on its class.");
-        var redactor = new HistoryRedactor(transaction.State, transaction.Classes, grain, transaction.Format);
+        var redactor = new HistoryRedactor(transaction, grain);
         return store.Read(query, readable, Show) with
         {
             EndsWithGap =

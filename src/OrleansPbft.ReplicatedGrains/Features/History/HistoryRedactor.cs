@@ -1,41 +1,31 @@
+using MessagePack;
+
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Takes the data that upgrades have removed out of the entries of one class, when they are read.</summary>
 /// <remarks>
 /// An entry has the names of its time, and no ids. A member may have been renamed before its removal. So an entry from before
-/// a removal shows only the members whose names the class still has.
+/// a hidden removal shows only the members whose names the class still has, and those whose past the members keep.
 /// </remarks>
-internal sealed class HistoryRedactor(ServiceState state, GrainClasses classes, GrainClass grain, GrainFormat format)
+internal sealed class HistoryRedactor(GrainTransaction transaction, GrainClass grain)
 {
-    private readonly RemovalTime? _removal = format.HidesRemovals ? new RemovalTimes(state).Find(grain.Name) : null;
-
-    /// <summary>The names that retired ids have had. A new member may have such a name too.</summary>
-    private ILookup<string, string> RetiredNames =>
-        field ??= (
-            from type in new SchemaStore(state, classes).Find(grain)?.All(SchemaKind.Class) ?? []
-            from retired in type.All(SchemaKind.Retired)
-            select retired
-        ).ToLookup(static retired => retired.Key, static retired => retired.Json);
+    private readonly RemovedPast _past = new(transaction.State, grain);
 
     /// <summary>Returns the entry with the note <see cref="HistoryNotes.Abridged"/> if it has lost anything.</summary>
     public StoredEntry Apply(StoredEntry entry)
     {
-        if (!format.HidesRemovals)
-            return entry;
-        var changes = _removal is null
+        var runner = transaction.Call!.Runner;
+        var isRecent =
+            entry.Cluster == runner.Settings.Cluster && RemovedPast.IsOfThisEpoch(entry.Sequence, runner.Options);
+        var later = _past.FindHiding(entry.Time, entry.Sequence, isRecent);
+        var changes = _past.IsEmpty
             ? entry.Changes
-            :
-            [
-                .. entry
-                    .Changes.Select(change => Redact(change, isOlder: _removal.IsAfter(entry.Time, entry.Sequence)))
-                    .OfType<StoredChange>(),
-            ];
+            : [.. entry.Changes.Select(change => Redact(change, later)).OfType<StoredChange>()];
         StoredHistoryEvent[] events =
         [
             .. from kept in entry.Events
             let shown = new StoredEvent(default, default, "", kept.Name, kept.Data, kept.Namespace).WithoutRetired(
-                grain,
-                format
+                grain
             )
             where shown is not null
             select kept with
@@ -56,13 +46,21 @@ internal sealed class HistoryRedactor(ServiceState state, GrainClasses classes, 
     private static bool IsBelow(string path, string name) =>
         path == name || path.StartsWith(name + '.', StringComparison.Ordinal);
 
+    private static bool IsPlain(Payload value) =>
+        value.Bytes is not [var code, ..]
+        || MessagePackCode.ToMessagePackType(code) is not (MessagePackType.Map or MessagePackType.Array);
+
+    /// <param name="later">The hidden removals that follow the entry.</param>
     /// <returns>Null to leave the change out. One that only says that something is gone stays.</returns>
-    private StoredChange? Redact(StoredChange change, bool isOlder)
+    private StoredChange? Redact(StoredChange change, RemovalTime[] later)
     {
+        var isOlder = later is not [];
+        // The type of a kept value is gone, so nothing tells whether a hidden member is inside.
+        var showsKept = !Array.Exists(later, static removal => RemovedValue.IsOfMember(removal.Removal));
         var facet = grain.Facets.Where(one => IsBelow(change.Name, one.Name)).MaxBy(static one => one.Name.Length);
         var isBare = change.Kind != HistoryChangeKind.Set && (facet is not null || change.Key == Payload.Null);
-        if (facet is null && Array.Exists(grain.RetiredStates, name => IsBelow(change.Name, name)))
-            return isBare ? change : null;
+        if (facet is null && Array.FindAll(grain.RetiredStates, name => IsBelow(change.Name, name)) is [_, ..] states)
+            return isBare || (showsKept && states.All(name => _past.Keeps(name, isState: true))) ? change : null;
 
         var codec = facet?.Codec ?? grain.Fields;
         if (
@@ -72,7 +70,8 @@ internal sealed class HistoryRedactor(ServiceState state, GrainClasses classes, 
         )
             codec = MemberSet.Of(codec)!.FieldCodecs[1];
         var path = facet is null ? change.Name : change.Name[facet.Name.Length..];
-        foreach (var name in path.Split('.', StringSplitOptions.RemoveEmptyEntries))
+        var names = path.Split('.', StringSplitOptions.RemoveEmptyEntries);
+        foreach (var (index, name) in names.Index())
         {
             if (name == MemberSet.Discriminator || MemberSet.Of(codec) is not { } declared)
                 return change;
@@ -81,6 +80,8 @@ internal sealed class HistoryRedactor(ServiceState state, GrainClasses classes, 
                 .Select(static derived => derived.Codec.Members)
                 .Prepend(declared)
                 .ToArray();
+            if (Array.Exists(sets, members => Keeps(members, name)))
+                return isBare || showsKept || (index == names.Length - 1 && IsPlain(change.Value)) ? change : null;
             var owner = Array.Find(sets, members => MemberFilter.IndexOf(members, name) >= 0);
             if (
                 owner is null
@@ -95,13 +96,16 @@ internal sealed class HistoryRedactor(ServiceState state, GrainClasses classes, 
 
         var filter = new MemberFilter(
             (members, name) =>
-                MemberFilter.IndexOf(members, name) < 0
-                    ? isOlder || Retires(members, name)
-                    : isOlder && Retires(members, name)
+                Keeps(members, name) ? !showsKept
+                : MemberFilter.IndexOf(members, name) < 0 ? isOlder || Retires(members, name)
+                : isOlder && Retires(members, name)
         );
         return change with { Value = filter.Apply(codec, change.Value) };
     }
 
+    private bool Keeps(MemberSet members, string name) => Retires(members, name) && _past.Keeps(name, isState: false);
+
+    /// <remarks>A new member may have the name of a retired id.</remarks>
     private bool Retires(MemberSet members, string name) =>
-        Array.Exists(members.Retired, key => key == name || RetiredNames[key].Contains(name));
+        Array.Exists(members.Retired, key => key == name || _past.WasNamed(key, name));
 }

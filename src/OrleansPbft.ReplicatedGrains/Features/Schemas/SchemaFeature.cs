@@ -11,10 +11,18 @@ internal sealed class SchemaFeature : CheckedFeature
 {
     private readonly HashSet<SchemaUse> _recorded = []; // what the stored schemas are known to cover
 
+    public override bool IsOutdated(
+        ServiceState state,
+        GrainClasses classes,
+        RemovalConsent removals,
+        GrainFormat format
+    ) => format.ChoosesPasts && classes.All.Any(grain => new RemovedPast(state, grain).IsOutdated(removals));
+
     /// <remarks>The check of an upgrade leaves each call a quarter of its outcome, of which this takes at most half.</remarks>
     public override void Reconcile(RunningCall call)
     {
         new RemovalTimes(call.State).DateImported(call.Ordered!.Context);
+        new SchemaStore(call.State, call.Classes).UpdatePasts(call);
         new SchemaStore(call.State, call.Classes).UpdateOutdated(call, call.Runner.Options.MaxOutcomeBytes / 8);
     }
 
@@ -22,7 +30,7 @@ internal sealed class SchemaFeature : CheckedFeature
     public override bool TryDeleteOneOf(RunningCall call, string type)
     {
         if (call.Format.RecordsRemovals)
-            new RemovalTimes(call.State).Add(type, call.Ordered!.Context);
+            new RemovalTimes(call.State).AddType(type, call.Ordered!.Context);
         return false;
     }
 
@@ -65,12 +73,12 @@ internal sealed class SchemaFeature : CheckedFeature
     }
 
     public override IEnumerable<Removal> FindRemovals(StoredStateCheck check) =>
-        new SchemaStore(check.State, check.Classes).FindRemovals(check.Retired);
+        new SchemaStore(check.State, check.Classes).FindRemovals(check.Retired, check.Format);
 
     public override bool TryImport(GrainImport import, RowKind kind, string key, ReadOnlyMemory<byte> value)
     {
         if (kind.Prefix == RemovalTimes.Key)
-            new RemovalTimes(import.State).Import(GrainImport.Read<RemovalTime?[]>(value));
+            new RemovalTimes(import.State).Import(GrainImport.Read<RemovalTime?[]>(value), import.Format);
         else if (kind.Prefix == SchemaStore.Prefix)
             new SchemaStore(import.State, import.Classes).Import(key, value);
         return kind.Prefix is RemovalTimes.Key or SchemaStore.Prefix;

@@ -123,16 +123,36 @@ public sealed class CopyTests
     }
 
     [Fact]
-    public void A_removal_of_format_1_stays_as_it_was_approved()
+    public void A_removal_of_format_1_is_hidden_without_a_row_and_under_each_later_format()
+    {
+        Start<FullChart>(format: 1);
+        var call = Call("a", nameof(IChart.Note), Secret);
+        Upgrade<BareChart>();
+
+        foreach (var format in new[] { 1, 2, 3 })
+        {
+            _grains = _grains.UpgradeTo(_grains.State.Options with { FormatVersion = format }, [], typeof(BareChart));
+            _grains.Wait(TimeSpan.FromMinutes(1));
+            var later = Call("a", nameof(IChart.Note), "well");
+
+            Assert.DoesNotContain(Secret, History + ItemsOf("Chart", "a") + ItemsOf(Wards, "all"));
+            Assert.Contains("monday", History);
+            Assert.False(_grains.IsInLedgerFor(Doctor, call));
+            Assert.True(_grains.IsInLedgerFor(ExecutedGrains.Authority, later));
+            Assert.Equal(format == 3, _grains.IsInLedgerFor(Doctor, later));
+            Assert.Equal(format == 3, _grains.Service.Values.Contains(RemovalTimes.Key));
+        }
+    }
+
+    [Fact]
+    public void A_type_that_format_1_has_removed_has_no_calls_in_the_ledger()
     {
         Start<NamedChart>(format: 1);
-        Call("a", nameof(IChart.Note), Secret);
-        Upgrade<EmptyChart>();
+        var call = Call("a", nameof(IChart.Note), Secret);
 
-        _grains = _grains.UpgradeTo(_grains.State.Options with { FormatVersion = 2 }, [], typeof(EmptyChart));
-        Call("a", nameof(IChart.Note), "well");
+        Upgrade<Dossier>();
 
-        Assert.Contains(Secret, History);
+        Assert.False(_grains.IsInLedgerFor(ExecutedGrains.Authority, call));
     }
 
     [Fact]

@@ -73,6 +73,11 @@ public sealed class ConfigurationRulesTests
         Assert.Null(NextProgram.FindOmitted(found, named));
         Assert.Null(NextProgram.FindOmitted(found, Propose("field:Account.0"))); // a client can make a type appear
         Assert.Equal("field:Account.0", NextProgram.FindOmitted(found, Propose("type:Applicant")));
+        var hiding = NextProgram.WithRemovals(program, ["hide-past:field:Account.0"]);
+        Assert.Equal(
+            "hide-past:field:Account.0",
+            NextProgram.FindOmitted(hiding, Propose("keep-past:field:Account.0"))
+        );
         Assert.Equal(["field:Account.0"], named.Next(Changes(("program:app", "1"))).Removals.Names);
 
         ClusterConfiguration Propose(params string[] removals) =>
