@@ -1,3 +1,5 @@
+using System.Text;
+using System.Text.Json.Nodes;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
@@ -20,7 +22,11 @@ internal sealed record BackupSummary(
     DateTimeOffset Time,
     string[] Signers,
     long Entries
-);
+)
+{
+    /// <summary>The ids of the keys with which a local cluster's silo has signed calls; null if the backup names none.</summary>
+    public string[]? LocalSilos { get; init; }
+}
 
 /// <summary>Fetches, verifies and exports backup files, without loading the whole state into memory.</summary>
 internal static class BackupFiles
@@ -76,9 +82,39 @@ internal static class BackupFiles
         using var lines = new ExportWriter(output, spool, ConsoleJson.OneLine.Encoder) { OnLine = report.Add };
         var summary = Read(file, io, lines.Write);
         lines.Complete();
+        if (report.HasGrains && FindSilos(summary) is { Count: > 0 } silos)
+            lines.Write(
+                ExportedEntry.GrainsTable,
+                new(
+                    Encoding.UTF8.GetBytes(ExportedEntry.SilosKey),
+                    1,
+                    StoredForm.FromJson(Encoding.UTF8.GetBytes(silos.ToJsonString()))
+                )
+            );
         if (report.HasGrains && summary.Cluster?.Current.Access != AccessMode.Listed)
             lines.Write(ExportedEntry.AllClients.Service, ExportedEntry.AllClients.Entry);
         return (summary, report);
+    }
+
+    /// <summary>Lists the keys with which the silos have signed calls, as docs/reference/stored-format.md specifies them.</summary>
+    private static JsonArray FindSilos(BackupSummary summary)
+    {
+        var silos =
+            summary.Cluster?.Current is { } agreed && FormatVersions.ExportsSiloKeys(agreed.Options)
+                ? from client in agreed.Clients
+                where agreed.Find(client.Name) is not null
+                select Describe($"{client.Key.ClientId}", client.Name)
+                : from key in summary.LocalSilos ?? []
+                select Describe(key, member: null);
+        return new(silos.ToArray<JsonNode?>());
+
+        static JsonObject Describe(string key, string? member) =>
+            new()
+            {
+                ["key"] = key,
+                ["member"] = member,
+                ["until"] = 0,
+            };
     }
 
     private static async Task<long?> DownloadAsync(
@@ -159,6 +195,9 @@ internal static class BackupFiles
                 backup.State.Header.Timestamp.ToDateTimeOffset(),
                 backup.Signers,
                 entries
-            );
+            )
+            {
+                LocalSilos = backup.Local?.Silo?.SiloKeys,
+            };
         });
 }

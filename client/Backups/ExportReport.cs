@@ -4,7 +4,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Backups;
 
-/// <summary>Tells what an import would refuse or leave out of the grains' lines of an export.</summary>
+/// <summary>Tells what an import would refuse, carry or leave out of the grains' lines of an export.</summary>
 /// <remarks>The console lacks the runtime of grains, so it reads the rows as docs/reference/stored-format.md specifies them.</remarks>
 internal sealed class ExportReport
 {
@@ -18,10 +18,10 @@ internal sealed class ExportReport
 
     public bool HasGrains { get; private set; }
 
-    /// <summary>How much work has not ended. Reminders do not count, because an import carries them.</summary>
+    /// <summary>How much work has not ended. Reminders and failed work do not count, because an import carries them.</summary>
     public long WaitingWork => Tallies.Sum(static tally => tally.Count);
 
-    private Tally[] Tallies => [_calls, _items, _requests, _failed];
+    private Tally[] Tallies => [_calls, _items, _requests];
 
     public void Add(ExportedEntry line)
     {
@@ -46,7 +46,10 @@ internal sealed class ExportReport
                     ? "No work is waiting."
                     : "An import refuses this file, because work is waiting. Let that work end, and make a new backup:",
                 .. Tallies.SelectMany(static tally => tally.Describe()),
-                "An import never carries events, the items that streams retain, call ids, or the ledger.",
+                .. _failed
+                    .Describe()
+                    .Select(static (line, index) => index == 0 ? $"An import carries {line.TrimStart()}:" : line),
+                "An import never carries events, the items that streams retain, or the ledger.",
             ];
 
     private static JsonNode Read(ExportedEntry line) =>

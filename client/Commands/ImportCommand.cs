@@ -36,6 +36,11 @@ internal static class ImportCommand
             "domain",
             "The domain whose role authority manages the imported names without a domain."
         );
+        var oldSilos = command.AddOption<string[]>(
+            "--silo-id",
+            "ids",
+            "Keys of old silos that the lines do not name. Their call ids then hold at the new silos. Ids with commas."
+        );
         var clients = KeysCommand.AddClients(command, "--client");
         var founding = new FoundingOptions(command);
         var inheritance = new InheritanceOptions(command);
@@ -57,6 +62,11 @@ internal static class ImportCommand
                 AllowsRemovals = parse.GetValue(allowsRemovals),
                 PastChoices = pasts.Read(parse),
                 DefaultDomain = parse.GetValue(defaultDomain),
+                NewSilos = founders.ToDictionary(
+                    static one => $"{one.ToClient().Key.ClientId}",
+                    static one => one.Name
+                ),
+                OldSilos = InheritanceOptions.IdsOf(parse, oldSilos),
                 Inheritance = inheritance.Read(parse),
             };
             var result = await silo.RunAsync(parse.GetRequiredValue(build), task, context.Io, cancelled);

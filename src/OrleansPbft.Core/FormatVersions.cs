@@ -18,6 +18,9 @@ internal static class FormatVersions
     /// <summary>True if the backup of a local cluster names its settings and its silo's key.</summary>
     public static bool BacksUpLocalSilo(ProtocolOptions options) => options.FormatVersion >= 3;
 
+    /// <summary>True if the export of a federation names its silos' keys.</summary>
+    public static bool ExportsSiloKeys(ProtocolOptions options) => options.FormatVersion >= 3;
+
     /// <summary>False if a local cluster may lack its silo's key, which 1.0.0 made only for the first call.</summary>
     public static bool AlwaysHasLocalSiloKey(ProtocolOptions options) => options.FormatVersion >= 3;
 

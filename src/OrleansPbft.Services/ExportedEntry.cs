@@ -14,8 +14,11 @@ internal readonly record struct ExportedEntry(string Service, Row Entry)
     /// <summary>The table whose values are in the <see cref="StoredForm"/>, and in an export are JSON.</summary>
     public const string GrainsTable = "ReplicatedGrains/5";
 
-    /// <summary>Begins the keys of the grains' failed work, which the console reports because an import refuses it.</summary>
+    /// <summary>Begins the keys of the grains' failed work, which the console reports.</summary>
     public const string FailedWorkPrefix = "~failed/";
+
+    /// <summary>The key of the line that names the silos' keys, so that their call ids can hold after an import.</summary>
+    public const string SilosKey = "~silos";
 
     // A line has exactly one property of each group.
     private static readonly string[][] Groups =
@@ -28,6 +31,9 @@ internal readonly record struct ExportedEntry(string Service, Row Entry)
 
     /// <summary>Takes the place of the list of clients, in the export of a cluster that has served every key.</summary>
     public static ExportedEntry AllClients { get; } = new($"{IClientList.ServiceName}/1", new("*"u8, 1, "true"u8));
+
+    /// <summary>True for a parsed line without a version, which no export has written.</summary>
+    public bool LacksVersion { get; private init; }
 
     /// <exception cref="InvalidDataException">The line is malformed, or the row is too large.</exception>
     public static ExportedEntry Parse(string line)
@@ -51,7 +57,7 @@ internal readonly record struct ExportedEntry(string Service, Row Entry)
                 && !(given.TryGetInt64(out version) && version is >= 0 and <= WireLimits.MaxNumber)
             )
                 throw new FormatException($"'version' must be a whole number from 0 to {WireLimits.MaxNumber}.");
-            return new(service, new(key, version, value));
+            return new(service, new(key, version, value)) { LacksVersion = given.ValueKind == JsonValueKind.Undefined };
         }
         catch (Exception problem)
             when (problem is JsonException or InvalidOperationException or FormatException or ArgumentException)

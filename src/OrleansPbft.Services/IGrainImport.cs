@@ -9,11 +9,17 @@ internal interface IGrainImport
 
     long Clients { get; }
 
-    /// <summary>How many events and call ids were not imported.</summary>
+    /// <summary>How many lines were left out, such as those of events.</summary>
     long LeftOut { get; }
 
-    /// <summary>The keys that have a name or a subscription, except those of relayed users. Each has its name, if any.</summary>
+    /// <summary>The keys that have a name, a subscription or a failed call, except those of relayed users. Each has its name, if any.</summary>
     Dictionary<ClientId, string?> Keys { get; }
+
+    /// <summary>The keys of the old cluster's silos that its lines may not name, each with its member if that is known.</summary>
+    Dictionary<ClientId, string?> OldSilos { get; }
+
+    /// <summary>The keys of the founders' silos, each with its member.</summary>
+    IReadOnlyDictionary<ClientId, string> NewSilos { set; }
 
     HashSet<(string Domain, string Role)> UnapprovedRoles { get; }
 
@@ -24,7 +30,8 @@ internal interface IGrainImport
 
     void EndWriting();
 
-    void Check(Row entry);
+    /// <param name="hasVersion">False if the line lacks the version that each export writes.</param>
+    void Check(Row entry, bool hasVersion = true);
 
     /// <summary>Returns a sentence for each field that the imported values lack.</summary>
     string[] DescribeMissing();

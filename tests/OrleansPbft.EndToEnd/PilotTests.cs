@@ -1,4 +1,6 @@
 using System.Globalization;
+using System.Net;
+using System.Net.Http.Json;
 using OrleansPbft.Security;
 using OrleansPbft.Tests;
 
@@ -15,6 +17,7 @@ public sealed class PilotTests : IAsyncDisposable
     private readonly List<ProgramProcess> _members = [];
     private string _target = ""; // the option with which the console finds the cluster
     private int _exports;
+    private Uri? _siloOfBob;
 
     public static TheoryData<string> Harbours => FrozenFiles.Harbours;
 
@@ -65,6 +68,19 @@ public sealed class PilotTests : IAsyncDisposable
         return console.Output.Trim();
     }
 
+    /// <summary>Lets a silo sign a call with an id. Its key has no role, so the outcome is a failure.</summary>
+    private static async Task<HttpStatusCode> SetRateAsync(Uri silo, int rate)
+    {
+        using var http = new HttpClient { BaseAddress = silo, Timeout = SafetyNet.Limit };
+        http.DefaultRequestHeaders.Add("Idempotency-Key", "rate-1");
+        using var response = await http.PostAsJsonAsync(
+            "/v1/grains/Office/SetRate?key=office",
+            new { currency = "USD", rate },
+            Cancelled
+        );
+        return response.StatusCode;
+    }
+
     /// <summary>Starts the local cluster, which answers no request of the outbox until the gate is deleted.</summary>
     private async Task<SiloProcess> StartPilotAsync()
     {
@@ -87,6 +103,7 @@ public sealed class PilotTests : IAsyncDisposable
 
     private async Task MoveAsync(SiloProcess pilot)
     {
+        Assert.Equal(HttpStatusCode.Forbidden, await SetRateAsync(pilot.Address, rate: 3));
         Assert.Matches(@"work is waiting(.|\n)*requests of the outbox.*\s+Office/office", await ExportAsync());
         File.Delete(Gate);
         await UntilAsync(ExportAsync, "No work is waiting.");
@@ -123,6 +140,7 @@ public sealed class PilotTests : IAsyncDisposable
             ProgramProcess.PathOf("Harbour"),
         ]);
         Assert.Matches(@"Inherited: old keys(.|\n)*clerk@port", report);
+        Assert.DoesNotContain("--silo-id", report, StringComparison.Ordinal); // the export names the pilot's silo
         foreach (var name in Founders.Concat(Founders[..^1]))
             await RunAsync("keys", "sign", PathOf("imported/cluster.json"), $"--folder={PathOf(name)}");
         _members.AddRange(Founders[..^1].Select(name => ProgramProcess.Start("Harbour", ["--config", PathOf(name)])));
@@ -134,6 +152,7 @@ public sealed class PilotTests : IAsyncDisposable
             $"--out={PathOf("people")}"
         );
         _target = $"--config={PathOf("people")}";
+        _siloOfBob = new($"http://127.0.0.1:{httpPort + 1}");
     }
 
     private async Task AssertMovedAsync()
@@ -143,6 +162,9 @@ public sealed class PilotTests : IAsyncDisposable
         Assert.Matches("clerk@port.*clerk", await AsAsync("authority", "grains", "roles", "list"));
         await AllowAsync("ada");
         await AllowAsync("web");
+
+        // The id was spent under the key of the pilot's silo, for another rate.
+        Assert.Equal(HttpStatusCode.Conflict, await SetRateAsync(_siloOfBob!, rate: 4));
 
         await UntilAsync(() => TryAsync("ada", "grains", "state", "Vessel", "anna"), "EUR");
         var refusal = await TryAsync("web", "grains", "state", "Vessel", "anna");
@@ -173,6 +195,7 @@ public sealed class PilotTests : IAsyncDisposable
 
     private async Task EnrollAsync(string person, params string[] roles)
     {
+        await RunAsync("keys", "id", "--create", KeyOf(person));
         var consent = await RunAsync("keys", "consent", KeyOf(person), $"{person}@port");
         await AsAsync("authority", ["grains", "roles", "set", consent, $"{person}@port", .. roles]);
     }

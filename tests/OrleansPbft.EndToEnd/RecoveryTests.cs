@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using System.Text.Json;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
 using OrleansPbft.Tests;
@@ -27,6 +28,18 @@ public sealed class RecoveryTests
         Assert.Contains(File.ReadLines(lines), static line =>
             line.Contains("\"part\":\"Bolt\"", StringComparison.Ordinal)
         );
+        var silos = Assert.Single(File.ReadLines(lines), static line =>
+            line.Contains($"\"key\":\"{ExportedEntry.SilosKey}\"", StringComparison.Ordinal)
+        );
+        var named =
+            from silo in JsonElement.Parse(silos).GetProperty("json").EnumerateArray()
+            select $"{silo.GetProperty("member")} {silo.GetProperty("key")}";
+        var signers =
+            from client in old.File.Current.Clients
+            where client.Name.StartsWith("replica-", StringComparison.Ordinal)
+            select $"{client.Name} {client.Key.ClientId}";
+        Assert.Equal(Federation.Replicas, signers.Count());
+        Assert.Equal(signers, named);
 
         var (port, httpPort) = Federation.FreePorts();
         string[] founders = [old.PathOf("ann"), old.PathOf("bob"), old.PathOf("cat"), old.PathOf("dan")];

@@ -129,6 +129,26 @@ internal sealed class CallIdSweeper(ServiceState state) : BatchFeature
             | (FirstExpiry < first ? OperationEffects.Scheduled : 0);
     }
 
+    /// <summary>Adds an id that an import has stored. Those of one minute share their lists.</summary>
+    public void AddImported(string key, Instant expiry, int valueBytes)
+    {
+        const long Minute = TimeSpan.MicrosecondsPerMinute;
+        const int MaxUnsaved = 50_000;
+        var end = new Instant((expiry.Microseconds + Minute - 1) / Minute * Minute);
+        _spent.Add((end, null, Encoding.UTF8.GetBytes(key), key.Length + valueBytes + IdempotencyStore.HashBytes));
+        if (_spent.Count == MaxUnsaved)
+            SaveImported();
+    }
+
+    /// <summary>Writes the lists of the ids of <see cref="AddImported"/>.</summary>
+    public void SaveImported()
+    {
+        if (SaveLists(now: default) is > 0 and var added)
+            state.Put(TotalKey, state.Get(Formats.Int64, TotalKey) + added);
+    }
+
+    public static bool IsTotal(string? room) => room == TotalKey;
+
     private static bool IsCrowded(long used) => used >= IdempotencyStore.MaxBytesOfStranger / 2;
 
     private static Instant ExpiryOf(string list) =>

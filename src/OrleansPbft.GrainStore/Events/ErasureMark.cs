@@ -9,13 +9,17 @@ internal readonly struct ErasureMark(ServiceState state, GrainPath grain)
 {
     private const string Name = "erasure";
 
-    /// <summary>The first position of that transaction; null if there was none since FormatVersion 2, or since an import.</summary>
+    /// <summary>The first position of that transaction; null if there was none since FormatVersion 2.</summary>
+    /// <remarks>An import keeps it only for the publishers of failed items.</remarks>
     public EventPosition? Position =>
         new GrainMetadata(state, grain).Find(Name) is { } stored ? state.Decode(Formats.PositionText, stored) : null;
 
-    public void Set(in OperationContext operation) =>
-        new GrainMetadata(state, grain).Set(
-            Name,
-            state.Encode(Formats.PositionText, new EventPosition(operation.Sequence, operation.Position, 0))
-        );
+    /// <summary>Reads the position in a row of <see cref="GrainMetadata"/>; null if it has none.</summary>
+    public static EventPosition? FindIn(ReadOnlyMemory<byte> row) =>
+        GrainMetadata.Find(row, Name) is { } stored ? Formats.PositionText.Decode(stored) : null;
+
+    public void Set(in OperationContext operation) => Set(new EventPosition(operation.Sequence, operation.Position, 0));
+
+    public void Set(EventPosition position) =>
+        new GrainMetadata(state, grain).Set(Name, state.Encode(Formats.PositionText, position));
 }

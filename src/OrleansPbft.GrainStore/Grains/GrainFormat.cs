@@ -45,6 +45,15 @@ internal readonly record struct GrainFormat(int Version)
     /// <summary>Work that is tried again keeps its last error, and is listed.</summary>
     public bool ListsRetries => IsFrom(3);
 
+    /// <summary>An import carries failed work.</summary>
+    public bool ImportsFailedWork => IsFrom(3);
+
+    /// <summary>An import carries call ids, and those of the old silos hold at the new ones.</summary>
+    public bool MovesCallIds => IsFrom(3);
+
+    /// <summary>An import takes a grain whose line no export wrote for activated, and refuses a null that its class forbids.</summary>
+    public bool GuardsWrittenLines => IsFrom(3);
+
     public static GrainFormat Of(ProtocolOptions options) => new(options.FormatVersion);
 
     /// <summary>That of a batch. A local cluster replays earlier batches with their own version.</summary>

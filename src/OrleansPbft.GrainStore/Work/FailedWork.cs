@@ -66,7 +66,7 @@ internal sealed class FailedWorkStore(ServiceState state)
 
     public static RowKind[] Rows =>
         [
-            new(ById, OnImport.Refuse) { FormatVersion = 2 },
+            new(ById, OnImport.Convert) { FormatVersion = 2 },
             new(ByGrain, OnImport.Rebuild) { FormatVersion = 2 },
             new(CountKey, OnImport.Rebuild) { FormatVersion = 2 },
         ];
@@ -115,6 +115,16 @@ internal sealed class FailedWorkStore(ServiceState state)
         foreach (var key in failed.Missed > 0 ? [] : CallKeysOf(failed))
             state.Put(key, new FailedCall(failed.Id, failed.Method, failed.Since));
         AddToCount(failed, 1);
+    }
+
+    /// <summary>Stores failed work of another cluster.</summary>
+    /// <exception cref="InvalidDataException">Its subscription has a gap already.</exception>
+    public void Import(FailedWork failed)
+    {
+        if (failed.Missed > 0 && state.Contains(GapKeyOf(failed.Work)))
+            throw new InvalidDataException("An earlier line has a gap of the same subscription.");
+        Add(failed);
+        Replace(failed); // the subscription may have ended or begun since the failure
     }
 
     public void Replace(FailedWork failed)

@@ -54,6 +54,15 @@ internal sealed record GrainFacet(string Name, Codec Codec, FacetKind Kind, Type
     /// <summary>For a state, true unless its parameter allows null, or has no nullable annotations.</summary>
     public bool IsNeverNull => Parameter is null || Annotation.Of(Parameter)[0].IsNeverNull;
 
+    /// <summary>Checks a state, or an entry of a collection. A dictionary's pairs have its own type arguments.</summary>
+    public NullCheck Nulls =>
+        field ??= NullCheck.Of(
+            Codec,
+            Parameter is null ? Annotation.Unknown with { IsNeverNull = true }
+                : Kind == FacetKind.Dictionary ? Annotation.Of(Parameter)
+                : Annotation.Of(Parameter)[0]
+        );
+
     /// <summary>The reason why this state or collection cannot be stored; null if it can.</summary>
     public string? Problem { get; private init; }
 

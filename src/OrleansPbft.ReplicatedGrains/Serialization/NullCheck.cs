@@ -74,6 +74,20 @@ internal sealed class NullCheck
     public static NullCheck Of(Codec codec) =>
         OfTypes.GetValue(codec, static codec => new(codec, Annotation.Unknown, []));
 
+    public static NullCheck Of(Codec codec, Annotation declared) => new(codec, declared, []);
+
+    /// <summary>Like <see cref="FindNull"/>, for what a <see cref="FieldsCodec"/> has read. A missing field gets its initializer's value.</summary>
+    public string? FindInFields(object fields)
+    {
+        var (partial, isComplete) = (fields as PartialFields, true);
+        var missing = MemberSet.Of(_codec)!.Members.Where((_, index) => partial?.IsRead[index] == false);
+        return FindInMembers(
+            partial?.Holder ?? fields,
+            ref isComplete,
+            [.. missing.Select(static member => member.Field)]
+        );
+    }
+
     /// <summary>Returns the path of such a null; null if there is none.</summary>
     /// <param name="isComplete">Cleared if the value has a query or a view, whose enumeration may run code.</param>
     public string? FindNull(object? value, ref bool isComplete)
@@ -136,12 +150,13 @@ internal sealed class NullCheck
         return (_allowsNullUnion ??= new(codec.Cases.Any(one => one.AllowsNull(_declared)))).Value ? null : "";
     }
 
-    private string? FindInMembers(object owner, ref bool isComplete)
+    private string? FindInMembers(object owner, ref bool isComplete, FieldInfo[]? skipped = null)
     {
         foreach (var (field, step, check) in Members)
         {
             if (
-                check.FindNull(field.GetValue(owner), ref isComplete) is { } path
+                skipped?.Contains(field) != true
+                && check.FindNull(field.GetValue(owner), ref isComplete) is { } path
                 && !(path is "" && HidesNull(field, owner))
             )
                 return step + path;

@@ -19,6 +19,9 @@ internal abstract class CheckedFeature : CallFeature
     /// <summary>The second pass of an import: describes what is wrong with a row of the feature; null if nothing is.</summary>
     public virtual string? CheckImported(StoredStateCheck check, RowKind kind, string key) => null;
 
+    /// <summary>The second pass of an import: writes what depends on other lines. It gets the lines of all features.</summary>
+    public virtual void ConvertImported(RowKind kind, string key, ReadOnlyMemory<byte> value) { }
+
     /// <summary>An import has checked all rows.</summary>
     public virtual void EndChecking(GrainImport import) { }
 }

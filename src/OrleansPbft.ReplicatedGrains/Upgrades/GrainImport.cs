@@ -32,12 +32,15 @@ internal sealed class GrainImport(
     private readonly Dictionary<GrainFacet, byte[]?> _defaults = new(ReferenceEqualityComparer.Instance);
     private ulong _checksum; // of all lines
     private Action<Type, string>? _checkEnum;
+    private bool _hasSchemas; // as each export has
 
     /// <summary>Marks the export of a tester whose times and random numbers are made up.</summary>
     public static string TestDataLine { get; } =
         $$"""{"service":"{{ExportedEntry.GrainsTable}}","key":"{{TestDataKey}}","json":true}""" + '\n';
 
     public GrainClasses Classes => classes;
+
+    public ProtocolOptions Options => options;
 
     /// <summary>The version of the new cluster.</summary>
     public GrainFormat Format => GrainFormat.Of(options);
@@ -64,6 +67,12 @@ internal sealed class GrainImport(
 
     /// <inheritdoc/>
     public Dictionary<ClientId, string?> Keys { get; } = [];
+
+    /// <inheritdoc/>
+    public Dictionary<ClientId, string?> OldSilos { get; } = [];
+
+    /// <inheritdoc/>
+    public IReadOnlyDictionary<ClientId, string> NewSilos { get; set; } = new Dictionary<ClientId, string>();
 
     /// <summary>The imported roles that do not count, because the domain of their holder lacks them.</summary>
     public HashSet<(string Domain, string Role)> UnapprovedRoles { get; } = [];
@@ -153,12 +162,13 @@ internal sealed class GrainImport(
         if (check.Losses.Values.FirstOrDefault() is { } conflicts)
             throw new InvalidDataException($"These classes would misread the data. {conflicts}");
         _checkEnum = check.CheckEnum;
+        _hasSchemas = State.Keys(SchemaStore.Prefix).Any();
     }
 
     /// <summary>The second pass: checks that the grain classes can read the data of a line.</summary>
     /// <remarks>A value that is too large for a call to convert, such as many bytes in Base64, is converted here.</remarks>
     /// <inheritdoc cref="Write" path="/exception"/>
-    public void Check(Row entry)
+    public void Check(Row entry, bool hasVersion = true)
     {
         if (entry.KeySpan is [OrderedStore.HiddenMark, ..])
             return;
@@ -171,7 +181,10 @@ internal sealed class GrainImport(
             CheckEnum = _checkEnum,
             Rewritten = [],
             Retired = _retired,
+            IsOfWrittenLine = Format.GuardsWrittenLines && !(hasVersion && _hasSchemas),
         };
+        if (GrainRows.KindOf(key) is { } own)
+            Array.ForEach(features, feature => feature.ConvertImported(own, key, entry.Value));
         var problem =
             key.StartsWith(WorkStore.ByTime, StringComparison.Ordinal)
                 ? (ScheduledWork.Format.Decode(entry.Value) is Reminder reminder ? check.FindLoss(reminder) : null)
@@ -283,7 +296,7 @@ internal sealed class GrainImport(
                 break;
             case { Prefix: FailedWorkStore.ById }:
                 throw new InvalidDataException(
-                    "The line contains failed work. Retry or discard that with 'pbft grains failed' and export again, use 'cluster recover', or delete the line to give it up."
+                    "The line contains failed work, which an import carries from FormatVersion 3 on. Leave that option out, or delete the line to give the work up."
                 );
             case { Prefix: WorkStore.ByTime } or { Import: OnImport.Refuse }:
                 throw new InvalidDataException(
@@ -311,7 +324,12 @@ internal sealed class GrainImport(
         {
             if (grain.Version > 0 && record.Find(GrainRecord.VersionMember) is null && !State.Contains(grain.SchemaKey))
                 return $"nothing tells whether it needs the migrations of its class. Give its json \"$version\": {grain.Version} if it has the current form, or the number of its last migration.";
-            if (record.Find(GrainRecord.Fields) is null)
+            var fields = record.Find(GrainRecord.Fields);
+            if (Format.GuardsWrittenLines && fields is { Span: [MessagePackCode.Nil] })
+                record.Remove(GrainRecord.Fields); // the line asks for OnActivateAsync
+            else if (fields is null && check.IsOfWrittenLine)
+                record.Set(GrainRecord.Fields, GrainRecord.NoFields);
+            else if (fields is null)
                 Missing.Add(grain.Fields.Members.Members, isRead: null);
             Complete(grain, record);
             record.Save(State, $"{path}");

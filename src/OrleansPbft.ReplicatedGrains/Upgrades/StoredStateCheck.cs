@@ -33,6 +33,9 @@ internal sealed class StoredStateCheck(
     /// </summary>
     public List<(string Name, byte[] Bytes)>? Rewritten { get; init; }
 
+    /// <summary>True for an imported line that no export wrote. No grain has stored its values, so they may have no forbidden null.</summary>
+    public bool IsOfWrittenLine { get; init; }
+
     public GrainTransaction Transaction => transaction;
 
     public GrainFormat Format => transaction.Format;
@@ -203,7 +206,11 @@ internal sealed class StoredStateCheck(
             if (member != GrainRecord.Fields && facet is null)
                 return $"its class no longer has the {(name == member ? "state" : "collection")} '{name}'. Ask for it under that name, or drop it with [RetiredState(\"{name}\")].";
             if (facet?.IsCollection != true)
-                ReadStored(facet?.Codec ?? grain.Fields, bytes, name, ref rewriteBytes);
+                RequireValues(
+                    facet,
+                    grain.Fields,
+                    ReadStored(facet?.Codec ?? grain.Fields, bytes, name, ref rewriteBytes)
+                );
             else if (readsEntries && !FindsAll(facet, path, CollectionHeader.Parse(bytes)))
                 return $"the entries of '{name}' would not be found. Keep the kind of collection and the type of its keys, and the numbers of an enum in them.";
         }
@@ -249,7 +256,23 @@ internal sealed class StoredStateCheck(
     private object? ReadEntry(GrainFacet facet, ReadOnlyMemory<byte> bytes)
     {
         var rewriteBytes = 0;
-        return ReadStored(facet.Codec, bytes, facet.Name, ref rewriteBytes);
+        var value = ReadStored(facet.Codec, bytes, facet.Name, ref rewriteBytes);
+        RequireValues(facet, facet.Codec, value);
+        return value;
+    }
+
+    /// <param name="facet">Null for the fields of a grain, which have this codec.</param>
+    private void RequireValues(GrainFacet? facet, Codec codec, object? value)
+    {
+        var isComplete = true;
+        if (
+            IsOfWrittenLine
+            && (facet is null ? NullCheck.Of(codec).FindInFields(value!) : facet.Nulls.FindNull(value, ref isComplete))
+                is { } path
+        )
+            throw new OperationRejectedException(
+                $"{facet?.Name ?? GrainRecord.Fields}{path} is null. Give it a value, or declare it with a question mark."
+            );
     }
 
     /// <summary>Reads a state or a collection entry, and checks that a call could write it back.</summary>

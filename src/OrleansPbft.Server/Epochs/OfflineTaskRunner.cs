@@ -81,6 +81,8 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
             DefaultDomain = task.DefaultDomain,
             AllowsRemovals = task.AllowsRemovals,
             PastChoices = task.PastChoices ?? [],
+            NewSilos = (task.NewSilos ?? []).ToDictionary(static silo => IdOf(silo.Key), static silo => silo.Value),
+            OldSilos = Array.ConvertAll(task.OldSilos ?? [], IdOf),
             Inheritance = task.Inheritance ?? KeyInheritance.Default,
         };
         var (state, report) = import.Run(task.Import!, task.AllowsDefaults);
@@ -127,6 +129,9 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
             file,
             progress.Watch("saving the state", state)
         );
+
+    private static ClientId IdOf(string key) =>
+        ClientId.TryParse(key, out var id) ? id : throw new InvalidDataException($"'{key}' is not the id of a key.");
 
     private static EpochContext ClusterOf(ClusterFile file) =>
         EpochContext.CreateMember(file, member: "", file.Current.Options, votingKey: null, "It works offline.");

@@ -38,6 +38,12 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
     /// <summary>The founders' <see cref="PastChoice"/>s. After <see cref="Run"/>, those for the founding document.</summary>
     public string[] PastChoices { get; set; } = [];
 
+    /// <inheritdoc cref="IGrainImport.NewSilos"/>
+    public IReadOnlyDictionary<ClientId, string> NewSilos { get; set; } = new Dictionary<ClientId, string>();
+
+    /// <summary>The keys of old silos that the founders have named. Their call ids hold at all new silos.</summary>
+    public ClientId[] OldSilos { get; set; } = [];
+
     public KeyInheritance Inheritance { get; set; } = KeyInheritance.Default;
 
     /// <summary>After <see cref="Run"/>, the keys that the lines list, and that the new cluster does not.</summary>
@@ -69,6 +75,9 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
         }
 
         _grains?.SkipsRemovedTypes = AllowsRemovals;
+        _grains?.NewSilos = NewSilos;
+        foreach (var key in OldSilos)
+            _grains?.OldSilos[key] = null;
         using var culture = CommonCulture.Enter();
         var lines = 0L;
         var skipped = 0L;
@@ -87,7 +96,7 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
         {
             if (!IsOfGrains(line))
                 return;
-            _grains!.Check(line.Entry);
+            _grains!.Check(line.Entry, hasVersion: !line.LacksVersion);
             if (_stores[line.Service].Store.State.WrittenWeight >= CheckpointBytes)
                 Save();
         });
@@ -138,9 +147,7 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
                     ? Array.Empty<string>()
                     :
                     [
-                        FormattableString.Invariant(
-                            $"Left out: {skipped:N0} lines of another cluster's ledger, list of allowed keys, events and call ids."
-                        ),
+                        $"Left out: {Count(skipped, "line")}, such as those of the old cluster's ledger, list of allowed keys and events.",
                     ],
             ]
         );
@@ -249,7 +256,7 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
 
         var service = line.Service.Split('/')[0];
         if (service == IClientList.ServiceName)
-            _exportedKeys.Add(ReadListed(line.Entry));
+            AddListed(line.Entry);
         if (service is ILedger.ServiceName or IClientList.ServiceName)
             return false;
         if (!_stores.TryGetValue(line.Service, out var table))
@@ -275,6 +282,19 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
             );
         table.Store.Revision = Math.Max(table.Store.Revision, line.Entry.Version);
         return true;
+    }
+
+    /// <remarks>Exports before FormatVersion 3 name no silos. But a list has each silo's key for good, under its member's name.</remarks>
+    private void AddListed(Row row)
+    {
+        var entry = ReadListed(row);
+        _exportedKeys.Add(entry);
+        if (
+            entry.By is ""
+            && NewSilos.Values.Contains(entry.Name, StringComparer.Ordinal)
+            && ClientId.TryParse(Encoding.UTF8.GetString(row.KeySpan), out var key) // an inherited key has a prefix
+        )
+            _grains?.OldSilos.TryAdd(key, entry.Name);
     }
 
     private StateSnapshot Save()

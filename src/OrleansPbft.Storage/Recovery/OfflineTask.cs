@@ -44,6 +44,12 @@ internal sealed record OfflineTask(RecoverySources Sources, bool IsRecovery)
     /// <summary>The founders' <see cref="PastChoice"/>s.</summary>
     public string[]? PastChoices { get; init; }
 
+    /// <summary>For an import, the member of each founder's silo, by the id of its client key.</summary>
+    public Dictionary<string, string>? NewSilos { get; init; }
+
+    /// <summary>The ids of the old silos' keys that the founders of an import have named.</summary>
+    public string[]? OldSilos { get; init; }
+
     /// <summary>The domain of the imported names that show none.</summary>
     public string? DefaultDomain { get; init; }
 

@@ -44,7 +44,10 @@ public sealed class ExportReportTests : IDisposable
             )
         );
 
-        Assert.Equal(1, report.WaitingWork);
+        Assert.Equal(0, report.WaitingWork);
+        Assert.Contains(report.Describe(), static line =>
+            line.StartsWith("An import carries failed work", StringComparison.Ordinal)
+        );
         Assert.Contains("    Vessel/anna Inspect", report.Describe());
     }
 }

@@ -229,11 +229,22 @@ public sealed class ImportTests : IDisposable
     internal static StateImport CreateImport(Type[] grains, params IReplicatedService[] otherServices) =>
         CreateImport(grains, authority: "", otherServices);
 
-    internal static StateImport CreateImport(Type[] grains, string authority, params IReplicatedService[] otherServices)
+    internal static StateImport CreateImport(
+        Type[] grains,
+        string authority,
+        params IReplicatedService[] otherServices
+    ) => CreateImport(grains, FormatVersions.Newest, authority, otherServices);
+
+    internal static StateImport CreateImport(
+        Type[] grains,
+        int format,
+        string authority,
+        IReplicatedService[] otherServices
+    )
     {
         var classes = new GrainClasses(grains, new ServiceCollection().BuildServiceProvider());
         var empty = new ReplicatedState(
-            new() { Cluster = new(4) },
+            new() { Cluster = new(4), FormatVersion = format },
             default,
             new MemoryStateStorage(),
             ReplicatedState.DefaultCacheBytes,

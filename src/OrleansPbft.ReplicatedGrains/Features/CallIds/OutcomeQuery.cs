@@ -34,7 +34,8 @@ internal sealed class OutcomeQuery(GrainTransaction transaction)
         var ids = new IdempotencyStore(transaction.State, now: default);
         GrainCall call = new("", "", "", [], id, user is null ? null : new(user, []));
         var (status, data) =
-            ids.FindOfAny([caller, .. transaction.Call!.Runner.Settings.PredecessorsOf(caller)], call) is { } direct
+            ids.FindOfAny([caller, .. CallIdFeature.FindPredecessors(transaction.Call!, caller, now: default)], call)
+                is { } direct
                 ? Read(direct)
             : user is null && ids.Find(IdempotencyStore.KeyOf(caller, call, isSigned: true)) is { } signed
                 ? ReadSigned(signed)

@@ -18,7 +18,7 @@ internal sealed class UnsignedCallGuard(RunningCall call, GrainCall request) : C
         Call.Steps += CallDigest.StepsOf(Request);
         var complete = () => TryCompleteArguments(transaction, method!);
         if (
-            (Ids.Find(_key) ?? Ids.FindOfAny(Call.Runner.Settings.PredecessorsOf(Context.Client), Request))
+            (Ids.Find(_key) ?? FindInherited(digest => CallDigest.Matches(digest.Span, Request, method, complete)))
             is not { } spent
         )
         {
@@ -71,6 +71,14 @@ internal sealed class UnsignedCallGuard(RunningCall call, GrainCall request) : C
         Ids.Add(_key, counted);
         return new(ExecutionStatus.Rejected, reason);
     }
+
+    /// <summary>Finds the id's row at the silo's predecessors. Several may have used the id, so the same call comes first.</summary>
+    private SpentId? FindInherited(Func<ReadOnlyMemory<byte>, bool> isSameCall) =>
+        CallIdFeature
+            .FindPredecessors(Call, Context.Client, Context.Timestamp)
+            .Select(owner => Ids.Find(IdempotencyStore.KeyOf(owner, Request, isSigned: false)))
+            .Where(static spent => spent is not null)
+            .MaxBy(spent => isSameCall(spent!.Value.Digest));
 
     private OperationResult Refuse(PbftException final) =>
         new(

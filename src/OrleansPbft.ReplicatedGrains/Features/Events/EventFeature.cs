@@ -1,5 +1,3 @@
-using System.Text.Json;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>A component of an activation that is notified of the events which its grain publishes.</summary>
@@ -168,10 +166,7 @@ internal sealed class EventFeature : CheckedFeature
     {
         if (kind.Prefix == EventLog.HeaderPrefix)
             _importedLogs.Add(key[kind.Prefix.Length..]);
-        if (kind.Prefix != EventSegments.Prefix || StoredForm.ToJson(value) is not ([(byte)'[', ..] and var events))
-            return false;
-        import.LeftOut += JsonElement.Parse(events).GetArrayLength();
-        return true;
+        return false;
     }
 
     /// <remarks>An empty log would accept the default position, although its events were left out.</remarks>

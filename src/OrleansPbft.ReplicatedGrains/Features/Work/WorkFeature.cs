@@ -3,6 +3,8 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>Wakes the work that was held under other classes or approved removals, and takes decisions on failed work.</summary>
 internal sealed class WorkFeature : CheckedFeature
 {
+    private FailedWorkImport? _imported;
+
     public override bool IsOutdated(
         ServiceState state,
         GrainClasses classes,
@@ -49,14 +51,41 @@ internal sealed class WorkFeature : CheckedFeature
     /// <remarks>An upgrade deletes no failed work, and a later build may be able to read it. So that work refuses no upgrade.</remarks>
     public override void FindLosses(StoredStateCheck check) =>
         check.Work.AddRange(
-            new FailedWorkStore(check.State)
-                .All.Where(failed =>
-                    failed.Missed == 0
-                    && (check.GoneTypes.Contains(failed.Work.Grain) || failed.Work.FindLoss(check) is not null)
-                )
-                .CountBy(static failed => failed.Method)
-                .Select(static method =>
-                    $"Nobody can retry {Removal.DescribeCount(method.Value, "failed call")} of {method.Key}. Retry or discard them first, with 'pbft grains failed'."
-                )
+            FindUnreadable(check)
+                .Select(static calls => $"{calls} Retry or discard them first, with 'pbft grains failed'.")
         );
+
+    public override bool TryImport(GrainImport import, RowKind kind, string key, ReadOnlyMemory<byte> value)
+    {
+        if (kind.Prefix != FailedWorkStore.ById || !import.Format.ImportsFailedWork)
+            return false;
+        (_imported ??= new(import)).Collect(value);
+        return true;
+    }
+
+    public override void ConvertImported(RowKind kind, string key, ReadOnlyMemory<byte> value) =>
+        _imported?.Convert(kind, key, value);
+
+    public override void EndChecking(GrainImport import)
+    {
+        if (_imported is null)
+            return;
+        var (kept, gaps) = new FailedWorkStore(import.State).Count;
+        import.Notes.Add(
+            $"It carries failed work under new ids: {Removal.DescribeCount(kept, "call")} and {Removal.DescribeCount(gaps, "gap")}. See 'pbft grains failed list'."
+        );
+        using var transaction = new GrainTransaction(import.Classes, import.State, import.Format);
+        import.Notes.AddRange(FindUnreadable(new(transaction, import.Options)));
+    }
+
+    private static IEnumerable<string> FindUnreadable(StoredStateCheck check) =>
+        new FailedWorkStore(check.State)
+            .All.Where(failed =>
+                failed.Missed == 0
+                && (check.GoneTypes.Contains(failed.Work.Grain) || failed.Work.FindLoss(check) is not null)
+            )
+            .CountBy(static failed => failed.Method)
+            .Select(static method =>
+                $"Nobody can retry {Removal.DescribeCount(method.Value, "failed call")} of {method.Key}."
+            );
 }
