@@ -58,7 +58,7 @@ internal sealed class StateTable
         writer.EndRow();
     }
 
-    /// <summary>True if the records have the defaults of the states that were never written. The replicas' answers lack them.</summary>
+    /// <summary>True if the records must have every state. Before FormatVersion 3, the replicas' answers lack the unwritten ones.</summary>
     public bool IsOfStoredRecords { get; init; }
 
     /// <summary>Writes a grain's row, or notes why <see cref="RequireComplete"/> must fail.</summary>

@@ -128,7 +128,7 @@ public static class GrainDataExtensions
     /// <summary>Reads what is stored for a grain. Its class must allow <see cref="GrainData.State"/>.</summary>
     /// <returns>
     /// An object with each state under its name, the fields under <c>$fields</c> (<c>_city</c> as <c>city</c>), and
-    /// <c>{"count":n}</c> for each collection. If the grain has reminders, or has sent one-way calls that have not run
+    /// <c>{"count":n}</c> for each collection. A state that was never written has its default. If the grain has reminders, or has sent one-way calls that have not run
     /// yet, <c>$waiting</c> lists the first 20 of each (see <c>pbft docs grain-calls waiting-work</c>). Null if the
     /// grain has none of these.
     /// </returns>

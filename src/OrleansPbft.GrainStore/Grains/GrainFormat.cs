@@ -30,6 +30,9 @@ internal readonly record struct GrainFormat(int Version)
     /// <summary>The change feed has the states that still have their defaults.</summary>
     public bool FeedsDefaults => IsFrom(2);
 
+    /// <summary>Readers of a grain get the default of each state that it has never written.</summary>
+    public bool ShowsDefaults => IsFrom(3);
+
     /// <summary>An index records its parts, and lists a grain while only some of them are null.</summary>
     public bool RecordsIndexParts => IsFrom(2);
 

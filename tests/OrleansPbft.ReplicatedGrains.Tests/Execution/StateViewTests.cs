@@ -50,6 +50,32 @@ public sealed class StateViewTests
         Assert.Equal(0, read.State.Revision);
     }
 
+    [Theory]
+    [InlineData(3, """{"$default.state":{"label":"old","changes":0}}""", """{"state":{"label":"old","changes":0}}""")]
+    [InlineData(3, """{"$used.state":{"label":"old","changes":0}}""", """{"state":{"label":"old","changes":0}}""")]
+    [InlineData(3, """{"$version":0}""", """{"state":{"label":"","changes":0}}""")] // an upgrade has added the state
+    [InlineData(3, null, "{}")]
+    [InlineData(2, """{"$default.state":{"label":"old","changes":0}}""", "{}")]
+    public void A_state_that_was_never_written_has_its_default_while_its_grain_exists(
+        int version,
+        string? record,
+        string shown
+    )
+    {
+        using var read = new GrainTransaction(_classes, new(new()), new(version), operation: null, caller: null, new());
+        ReadOnlyMemory<byte>? stored = null;
+        if (record is not null)
+            stored = StoredForm.FromJson(Encoding.UTF8.GetBytes(record));
+
+        var json = new StateView(read, "Read").ToJson(
+            _classes.Get("ProjectedGrain"),
+            new("ProjectedGrain", "a"),
+            stored
+        );
+
+        Assert.Equal(shown, Encoding.UTF8.GetString(json));
+    }
+
     [Fact]
     public void A_value_that_cannot_be_converted_does_not_fail_its_page()
     {

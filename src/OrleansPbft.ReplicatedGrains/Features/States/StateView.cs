@@ -61,13 +61,23 @@ internal sealed class StateView(GrainTransaction transaction, string call)
         List<(string Name, ReadOnlyMemory<byte> Bytes)> members = [];
         try
         {
-            foreach (var (name, bytes) in RequireMigrated(grain, path, new(stored)).Members)
+            var shown = RequireMigrated(grain, path, new(stored));
+            if (stored is not null && transaction.Format.ShowsDefaults)
+            {
+                foreach (var state in grain.Facets.Where(static facet => !facet.IsCollection))
+                    shown.SetState(state.Name, shown.FindState(state.Name).GetValueOrDefault());
+            }
+
+            foreach (var (name, bytes) in shown.Members)
             {
                 var facet = Array.Find(grain.Facets, candidate => candidate.Member == name);
                 if (facet is { IsCollection: true })
                     members.Add((TypeMember.Escape(facet.Name), Summarize(bytes)));
-                else if (facet is not null || (name == GrainRecord.Fields && grain.HasFields))
-                    members.Add((TypeMember.Escape(name), Convert(new(grain, facet), path, bytes)));
+                else if (
+                    (facet is not null || (name == GrainRecord.Fields && grain.HasFields))
+                    && Convert(new(grain, facet), path, bytes) is { } value
+                )
+                    members.Add((TypeMember.Escape(name), value));
             }
         }
         catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
@@ -105,7 +115,12 @@ internal sealed class StateView(GrainTransaction transaction, string call)
         FeedValue value;
         try
         {
-            value = new(Convert(source, path, stored));
+            value = new(
+                Convert(source, path, stored)
+                    ?? throw new OperationRejectedException(
+                        "The state's default depends on the call, and the grain has not stored it yet. Call a method that uses the state."
+                    )
+            );
         }
         catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
         {
@@ -179,7 +194,9 @@ internal sealed class StateView(GrainTransaction transaction, string call)
 
     private void ChargeReader() => GrainMeter.Charge(Math.Min(_steps, GrainPrices.MaxViewSteps));
 
-    private byte[] Convert(ValueSource source, GrainPath path, ReadOnlyMemory<byte> stored)
+    /// <param name="stored">Empty for a state whose default the grain has not stored.</param>
+    /// <returns>Null if that default depends on the call.</returns>
+    private byte[]? Convert(ValueSource source, GrainPath path, ReadOnlyMemory<byte> stored)
     {
         var what = new ValueName("The state", path);
         var reading = new CallBudget();
@@ -203,9 +220,7 @@ internal sealed class StateView(GrainTransaction transaction, string call)
                 ? GrainFacet.CreateDefault(source.Codec)
                 : reader.ReadStored(source.Codec, stored, ValueUse.State, what);
             if (stored.IsEmpty && probe.EnvironmentReads > 0)
-                throw new OperationRejectedException(
-                    "The state's default depends on the call, and the grain has not stored it yet. Call a method that uses the state."
-                );
+                return null;
             if (value is PartialFields fields)
                 value = AddDefaults(probe, source.Grain, path, fields);
             if (source.Facet?.Name == GrainRecord.Journal)
