@@ -9,7 +9,7 @@ namespace Register.Reports;
 /// <summary>Says what has moved in a year, and who held what when it ended.</summary>
 internal static class YearlyReport
 {
-    /// <returns>The exit code, which is 1 if the cluster refuses the key, or the tables lack rows.</returns>
+    /// <returns>The exit code, which is 1 if the cluster refuses the key, or the tables are another cluster's or lack rows.</returns>
     public static async Task<int> PrintAsync(int year, string folder, string key)
     {
         var builder = Host.CreateApplicationBuilder();
@@ -24,7 +24,8 @@ internal static class YearlyReport
         {
             refused = await host.Services.GetRequiredService<Projection<Yearbook>>().WaitUntilCurrentAsync(stopping);
         }
-        catch (Exception failure) when (failure is UnauthorizedAccessException or PbftException)
+        catch (Exception failure)
+            when (failure is UnauthorizedAccessException or PbftException or InvalidOperationException)
         {
             await Console.Error.WriteLineAsync(failure.Message);
             return 1;

@@ -12,6 +12,9 @@ public abstract class EntryRow : ProjectedRow
 
     /// <inheritdoc cref="HistoryEntry.Number"/>
     public long Number { get; set; }
+
+    /// <summary>Most databases lose a time's kind, and any context may read the rows.</summary>
+    private protected static DateTime InUtc(DateTime time) => DateTime.SpecifyKind(time, DateTimeKind.Utc);
 }
 
 /// <summary>The base class of the rows of <see cref="GrainProjectionBuilder.MapHistory"/>. The projection sets these columns.</summary>
@@ -19,7 +22,11 @@ public abstract class EntryRow : ProjectedRow
 public abstract class HistoryRow : EntryRow
 {
     /// <summary>The time that the replicas agreed on for the call, in UTC.</summary>
-    public DateTime Time { get; set; }
+    public DateTime Time
+    {
+        get => InUtc(field);
+        set;
+    }
 
     /// <summary>The name of the user, or else the name or the id of the key that signed; null for work without a caller.</summary>
     public string? Caller { get; set; }
@@ -68,11 +75,35 @@ public abstract class VersionRow : EntryRow
     /// <summary>The value: a string as it is, and anything else as JSON. Null for null, and unless it is <see cref="Known"/>.</summary>
     public string? Value { get; set; }
 
+    /// <summary>
+    /// The <see cref="Value"/> for comparing and sorting, to about 15 digits: a number, or the seconds of a duration or a
+    /// time of day. Null for other values.
+    /// </summary>
+    public double? NumericValue { get; set; }
+
+    /// <summary>
+    /// The <see cref="Value"/> of a date or a point in time, in UTC and to the microsecond. A value without an offset counts
+    /// as UTC. Null for other values.
+    /// </summary>
+    public DateTime? TimeValue
+    {
+        get => field is { } time ? InUtc(time) : null;
+        set;
+    }
+
     /// <summary>The beginning of the period, in UTC. It is <see cref="DateTime.MinValue"/> if that is unknown.</summary>
-    public DateTime ValidFrom { get; set; }
+    public DateTime ValidFrom
+    {
+        get => InUtc(field);
+        set;
+    }
 
     /// <summary>The exclusive end of the period, in UTC. It is <see cref="DateTime.MaxValue"/> for the current version.</summary>
-    public DateTime ValidUntil { get; set; }
+    public DateTime ValidUntil
+    {
+        get => InUtc(field);
+        set;
+    }
 
     /// <summary>Orders the versions of one member, also those with equal times.</summary>
     public long Ordinal { get; set; }

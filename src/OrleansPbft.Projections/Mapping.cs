@@ -20,6 +20,9 @@ internal sealed record MappedChange(
     /// <summary>True if the database does not even let the value's old rows go.</summary>
     public bool IsStuck { get; private init; }
 
+    /// <summary>True if a grain was deleted, a collection cleared or a history erased.</summary>
+    public bool IsErasure { get; init; }
+
     /// <summary>Asks less of the database each time: to store the substitutes, to delete the old rows, and nothing.</summary>
     public MappedChange Refuse(string reason) =>
         Rows is [] ? this with { IsStuck = true, Refusal = $"The old row could not be deleted. {reason}" }
@@ -38,6 +41,9 @@ internal abstract class Mapping(string source, Type rowType, Func<string, byte[]
     public string Source => source;
 
     public Type RowType => rowType;
+
+    /// <summary>The application's function, with the codec of a value that it gets; null if there is no function.</summary>
+    public (Delegate Map, Codec? Value)? Function { get; init; }
 
     /// <summary>Reads the context's model, and refuses one with constraints across rows.</summary>
     /// <remarks>
@@ -96,7 +102,12 @@ internal abstract class Mapping(string source, Type rowType, Func<string, byte[]
                 (row as EntryRow)?.EntryId = id;
             }
 
-            yield return new(this, location, id, rows, refusal);
+            // For a history, the grain's record only stands for a gap at the end.
+            var isGrain = location.Collection is null && !rowType.IsAssignableTo(typeof(EntryRow));
+            yield return new(this, location, id, rows, refusal)
+            {
+                IsErasure = location.IsClearing || (isGrain && value is { Bytes: null, Problem: null }),
+            };
         }
     }
 

@@ -48,6 +48,8 @@ internal static class MemberVersions
             Ordinal = (2 * number) - (isGap ? 1 : 0),
             Status = version.Status,
             Value = version.Value,
+            NumericValue = ComparableValues.NumberOf(version.Value),
+            TimeValue = ComparableValues.TimeOf(version.Value),
             ValidFrom = from ?? DateTime.SpecifyKind(DateTime.MinValue, DateTimeKind.Utc),
             ValidUntil = DateTime.SpecifyKind(DateTime.MaxValue, DateTimeKind.Utc),
         };

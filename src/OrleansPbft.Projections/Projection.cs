@@ -31,6 +31,7 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
     private const int MaxPagesInStep = 64;
 
     private static readonly string Name = typeof(TContext).Name;
+    private static readonly TimeSpan MinBackoff = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan MaxBackoff = TimeSpan.FromSeconds(30);
 
     // A waiting caller also polls the database, because another process may commit the changes.
@@ -42,30 +43,35 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
     private readonly ProjectionMonitor _monitor;
     private readonly HistoryExpiry _expiry;
     private readonly ILogger _log;
-    private readonly bool _createsTables;
+    private readonly string _code;
     private PbftClient? _ownClient;
     private volatile Connection? _connection;
+    private volatile FinalFailure? _finalFailure;
+    private long _steps; // that have begun
     private TaskCompletionSource _progressed = NewSignal();
     private TaskCompletionSource _retryRequested = NewSignal();
     private string? _followedCluster; // the last cluster for which this process has found or filled the tables
 
-    internal Projection(IServiceProvider services, ProjectionBuilder definition, bool createsTables)
+    internal Projection(IServiceProvider services, ProjectionBuilder definition, bool isDefault)
     {
         var databases = services.GetRequiredService<IDbContextFactory<TContext>>();
         _log = services.GetRequiredService<ILogger<Projection<TContext>>>();
+        var time = services.GetService<TimeProvider>() ?? TimeProvider.System;
         _store = new(
             Name,
-            async stop => await databases.CreateDbContextAsync(stop),
+            OpenAsync,
             definition.Mappings,
             definition.Lease,
+            isDefault ? new(OpenAsync, time) : null,
             _log
         );
-        var time = services.GetService<TimeProvider>() ?? TimeProvider.System;
         _monitor = new(Name, this, time);
         _expiry = new(_store, [.. definition.Mappings.OfType<IExpiringMapping>()], time);
         _services = services;
         _definition = definition;
-        _createsTables = createsTables;
+        _code = definition.DescribeCode();
+
+        async Task<DbContext> OpenAsync(CancellationToken stop) => await databases.CreateDbContextAsync(stop);
     }
 
     /// <summary>
@@ -79,12 +85,15 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
     /// waiting for a migration of the mapped grains.
     /// </summary>
     /// <param name="cancellationToken">
-    /// Cancels the wait. There is no time-out, even while <see cref="Failure"/> is set.
+    /// Cancels the wait. There is no time-out. A <see cref="Failure"/> that will not pass by itself is thrown.
     /// </param>
     /// <returns>The number of refused rows. If that is 0, queries of the tables see all those writes.</returns>
     /// <exception cref="PbftException">The cluster does not answer, or lacks a mapped state or collection.</exception>
     /// <exception cref="UnauthorizedAccessException">The client may not read the changes.</exception>
-    /// <exception cref="System.Data.Common.DbException">The database cannot be read.</exception>
+    /// <exception cref="System.Data.Common.DbException">The database cannot be read or written.</exception>
+    /// <exception cref="InvalidOperationException">
+    /// The projection has stopped, the tables do not suit it, or they belong to another cluster or version.
+    /// </exception>
     /// <exception cref="OperationCanceledException">
     /// The token was cancelled. The inner exception is the <see cref="Failure"/>, if there is one.
     /// </exception>
@@ -102,6 +111,7 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
         long? generation = null;
         var refusedRows = 0L;
         await WaitUntilAsync(IsCurrentAsync, cancellationToken);
+        await _store.ScrubAsync(isWaitedFor: true, cancellationToken);
         return refusedRows;
 
         async Task<bool> IsCurrentAsync(Connection connection)
@@ -111,7 +121,7 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
             generation = stored?.Generation;
             if (asked != connection || (hasNewFill && await connection.HasLostAsync(goal, cancellationToken)))
                 (goal, asked) = (await connection.CreateReader().GetLatestAsync(cancellationToken), connection);
-            if (stored?.Cluster != connection.Cluster || !_definition.Matches(stored) || !stored.Covers(goal))
+            if (stored is null || !connection.Matches(stored) || !stored.Covers(goal))
                 return false;
             refusedRows = stored.RefusedCount;
             var seen = EventPosition.Parse(stored.Seen);
@@ -127,13 +137,15 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
     /// <inheritdoc cref="WaitUntilCurrentAsync" path="/param|/exception"/>
     public async Task<long> RetryRefusedAsync(CancellationToken cancellationToken = default)
     {
-        await WaitUntilAsync(RequestAsync, cancellationToken); // the tables exist once there is a connection
+        await WaitUntilAsync(RequestAsync, cancellationToken);
         Raise(ref _retryRequested);
         await WaitUntilAsync(async _ => await _store.ListRetriesAsync(cancellationToken) is [], cancellationToken);
         return await WaitUntilCurrentAsync(cancellationToken);
 
-        async Task<bool> RequestAsync(Connection _)
+        async Task<bool> RequestAsync(Connection connection)
         {
+            if (await _store.LoadAsync(cancellationToken) is not { } stored || !connection.Matches(stored))
+                return false;
             await _store.RequestRetriesAsync(cancellationToken);
             return true;
         }
@@ -188,24 +200,30 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
         EventPosition? waitedAt = null;
         while (!stoppingToken.IsCancellationRequested)
         {
+            var retryRequested = Volatile.Read(ref _retryRequested).Task;
+            var step = Interlocked.Increment(ref _steps);
             try
             {
-                waitedAt = await StepAsync(waitedAt, stoppingToken);
-                (failures, Failure) = (0, null);
+                waitedAt = await StepAsync(waitedAt, retryRequested, stoppingToken);
+                (failures, Failure, _finalFailure) = (0, null, null);
             }
             catch (DbUpdateConcurrencyException)
             {
                 // Another process has already committed these changes.
-                (waitedAt, Failure) = (null, null);
+                (waitedAt, Failure, _finalFailure) = (null, null, null);
             }
             catch (Exception failure) when (!stoppingToken.IsCancellationRequested)
             {
                 (waitedAt, Failure) = (null, failure);
                 _log.Failed(failure, Name);
-                await Task.Delay(
-                    TimeSpan.FromSeconds(Math.Min(0.25 * Math.Pow(2, failures++), MaxBackoff.TotalSeconds)),
-                    stoppingToken
-                );
+                // A first failure may come from a race with another process.
+                _finalFailure = failures > 0 && FinalFailure.IsFinal(failure) ? new(step, failure) : null;
+                Raise(ref _progressed);
+                var backoff = MinBackoff * Math.Min(Math.Pow(2, failures++), MaxBackoff / MinBackoff);
+                await Task.Delay(MinBackoff, stoppingToken);
+                await retryRequested
+                    .WaitAsync(backoff - MinBackoff, stoppingToken)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }
@@ -245,14 +263,13 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
     /// <summary>Begins a fill if one is due. Otherwise applies changes, and waits if there are no more.</summary>
     /// <param name="waitedAt">The result of the previous step.</param>
     /// <returns>The position at which the step has waited for new changes; null if it has not waited.</returns>
-    private async Task<EventPosition?> StepAsync(EventPosition? waitedAt, CancellationToken stop)
+    private async Task<EventPosition?> StepAsync(EventPosition? waitedAt, Task retryRequested, CancellationToken stop)
     {
-        var retryRequested = Volatile.Read(ref _retryRequested).Task;
         var connection = await ConnectAsync(stop);
         var stored = await _store.LoadAsync(stop);
         if (stored is null || !IsOwn(stored, connection))
         {
-            var reason = stored is null ? "it is new" : "its cluster or its version has changed";
+            var reason = stored is null ? "it is new" : "its cluster, its version or a mapping has changed";
             await BeginFillAsync(connection, stored, reason, areRowsValid: false, stop);
             return null;
         }
@@ -280,6 +297,7 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
                 return null;
             }
 
+            await _store.ScrubAsync(isWaitedFor: false, stop);
             if (retried is not null || FeedCursor.Of(stored) is not { IsAtEnd: true, Position: var end })
                 return null;
             await IdleAsync(reader, end, wasInVain: end == waitedAt, retryRequested, stop);
@@ -297,12 +315,17 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
     {
         if (_connection is { } known && !known.CreateReader().IsClosed)
             return known;
-        await _store.PrepareAsync(_createsTables, stop);
+        var shape = await _store.PrepareAsync(stop);
+        var version = new MappingVersion(
+            _definition.Version,
+            _definition.Tables,
+            StoredRecords.DigestOf(_code + shape)
+        );
         _connection = null;
         await DisposeOwnClientAsync();
         if (_definition.Client is { } options)
             _ownClient = await PbftClient.ConnectAsync(options, stop);
-        var connection = new Connection(_ownClient ?? FindHostClient(), _definition.Sources);
+        var connection = new Connection(_ownClient ?? FindHostClient(), _definition.Sources, version);
         _connection = connection;
         Raise(ref _progressed);
         return connection;
@@ -328,11 +351,13 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
             throw new InvalidOperationException(
                 $"The tables belong to the cluster {stored.Cluster}, and this process follows {connection.Cluster}. Give it another database. To move the tables to this cluster, stop their other processes, and delete the row {Name} of the table {_store.PositionTable}."
             );
-        if (_definition.Supersedes(stored))
+        var version = connection.Version;
+        // Of two processes whose mappings differ only in their code, the one that has started later gets the tables.
+        if (stored.Version < version.Number || (version.Revises(stored) && _followedCluster is null))
             return false;
-        if (!_definition.Matches(stored))
+        if (!version.Matches(stored))
             throw new InvalidOperationException(
-                $"The tables were filled by version {stored.Version} of the projection ({stored.Source}), and this is version {_definition.Version} ({_definition.Description}). If this process is outdated, stop it. Otherwise set its projection.Version to {stored.Version + 1L}."
+                $"The tables were filled by version {stored.Version} of the projection ({stored.Source}), and this is version {version.Number} ({version.Source}). If this process is outdated, stop it. Otherwise set its projection.Version to {stored.Version + 1L}."
             );
         return stored.Cluster == connection.Cluster;
     }
@@ -349,15 +374,15 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
     {
         var latest = await connection.CreateReader().GetLatestAsync(stop);
         _monitor.OnBehind(latest);
-        _monitor.OnStored(await _store.UpdateAsync(stored, Begin, stop));
+        _monitor.OnStored(await _store.BeginFillAsync(stored, Begin, stop));
         _followedCluster = connection.Cluster;
         _log.Filling(Name, reason);
 
         void Begin(ProjectionPosition next)
         {
             next.Cluster = connection.Cluster;
-            next.Version = _definition.Version;
-            next.Source = _definition.Description;
+            next.Version = connection.Version.Number;
+            next.Source = connection.Version.Source;
             next.Generation = Random.Shared.NextInt64();
             next.Complete = areRowsValid ? next.Complete : null;
             new FeedCursor(latest, latest, Scanned: "").CopyTo(next);
@@ -450,16 +475,28 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
     }
 
     /// <summary>Waits until the projection is connected and a condition holds, which is checked after commits.</summary>
+    /// <remarks>Only a step that began during the wait can end it, because an earlier failure may have been repaired.</remarks>
     private async Task WaitUntilAsync(Func<Connection, Task<bool>> condition, CancellationToken cancellationToken)
     {
+        var earlierSteps = Interlocked.Read(ref _steps);
         try
         {
             while (true)
             {
                 cancellationToken.ThrowIfCancellationRequested();
                 var progressed = Volatile.Read(ref _progressed).Task;
+                var hasStopped = ExecuteTask is { IsCompleted: true };
                 if (_connection is { } connection && await HoldsAsync(connection))
                     return;
+                if (hasStopped)
+                    throw new InvalidOperationException($"The projection {Name} has stopped.", Failure);
+                if (_finalFailure is { } final)
+                {
+                    if (final.Step > earlierSteps)
+                        ExceptionDispatchInfo.Throw(final.Cause);
+                    Raise(ref _retryRequested);
+                }
+
                 await progressed
                     .WaitAsync(Recheck, cancellationToken)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -489,8 +526,10 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
         }
     }
 
-    private sealed class Connection(IPbftClient client, string[] sources)
+    private sealed class Connection(IPbftClient client, string[] sources, MappingVersion version)
     {
+        public MappingVersion Version => version;
+
         /// <summary>The cluster's id; empty for a stand-in in a test.</summary>
         public string Cluster => $"{client.Signer.Cluster?.Id}";
 
@@ -498,6 +537,9 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
         public bool IsLocal => client.Signer.Cluster is null or { IsLocal: true, IsRehearsal: false };
 
         public string? Predecessor => client.Signer.Cluster?.RecoveredFrom;
+
+        /// <summary>True if this cluster and these mappings have filled the tables.</summary>
+        public bool Matches(ProjectionPosition stored) => stored.Cluster == Cluster && version.Matches(stored);
 
         public ChangeReader CreateReader() => new(client, sources);
 

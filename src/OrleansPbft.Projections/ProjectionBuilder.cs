@@ -9,15 +9,12 @@ namespace OrleansPbft;
 /// </summary>
 public sealed class ProjectionBuilder
 {
-    /// <summary>Marks tables whose rows were read back. Those of 1.0.0-rc.4 may be wrong, and are filled again.</summary>
-    private const string Checked = "checked: ";
-
     internal ProjectionBuilder() { }
 
     /// <summary>
-    /// The version of the mappings; 0 by default. Raise the version when you add, remove or change a mapping, so that
-    /// the tables are filled again. A process never takes over tables filled by a higher version, or by other mappings
-    /// with the same version.
+    /// The version of the mappings; 0 by default. A higher version fills the tables again, and so does a change of a
+    /// mapping's code. Raise the version when you add or remove a mapping. A process never takes over tables that were
+    /// filled by a higher version, or by another set of mappings with the same version.
     /// </summary>
     public int Version { get; set; }
 
@@ -36,13 +33,11 @@ public sealed class ProjectionBuilder
 
     internal string[] Sources => [.. Mappings.Select(static mapping => mapping.Source).Distinct()];
 
-    /// <inheritdoc cref="ProjectionPosition.Source"/>
-    internal string Description => $"{Checked}{Tables}";
-
     /// <summary>For how long PostgreSQL lets a process that has fallen silent keep the others out.</summary>
     internal TimeSpan Lease { get; set; } = TimeSpan.FromSeconds(30);
 
-    private string Tables =>
+    /// <summary>Lists the grain data that is copied, each with its class of rows.</summary>
+    internal string Tables =>
         string.Join(
             ' ',
             Mappings.Select(static mapping => $"{mapping.Source}={mapping.RowType.Name}").Order(StringComparer.Ordinal)
@@ -57,10 +52,13 @@ public sealed class ProjectionBuilder
     public GrainProjectionBuilder From<TGrain>()
         where TGrain : IReplicatedGrain => new(this, GrainInterface.Of(typeof(TGrain)).Name);
 
-    internal bool Matches(ProjectionPosition stored) => stored.Version == Version && stored.Source == Description;
-
-    internal bool Supersedes(ProjectionPosition stored) =>
-        stored.Version < Version || (stored.Version == Version && stored.Source == Tables);
+    /// <summary>Describes the functions of all mappings, with the values that they have captured by now.</summary>
+    internal string DescribeCode() =>
+        string.Concat(
+            Mappings
+                .OrderBy(static mapping => mapping.RowType.Name, StringComparer.Ordinal)
+                .Select(static mapping => mapping.Function is var (map, value) ? new MappingCode(map, value) : null)
+        );
 }
 
 /// <summary>Maps the values of one type of grains. Each class of rows belongs to one mapping.</summary>
@@ -121,7 +119,7 @@ public sealed class GrainProjectionBuilder
         where TRow : HistoryRow
     {
         ArgumentNullException.ThrowIfNull(map);
-        return Add(new HistoryMapping<TRow>(_grain, map));
+        return Add(new HistoryMapping<TRow>(_grain, map) { Function = (map, null) });
     }
 
     /// <summary>
@@ -155,6 +153,9 @@ public sealed class GrainProjectionBuilder
             new TableMapping<TRow>($"{_grain}/{member}", (key, bytes, reader) =>
                 map(key, (TValue)reader.ReadFeed(codec, bytes)!) is { } row ? [row] : []
             )
+            {
+                Function = (map, codec),
+            }
         );
     }
 

@@ -22,7 +22,7 @@ public sealed class ProjectionPosition
     /// <summary>The <see cref="ProjectionBuilder.Version"/> of the mappings.</summary>
     public int Version { get; internal set; }
 
-    /// <summary>Lists the grain data that is copied, each with its class of rows.</summary>
+    /// <summary>A digest of the mappings' code, and the grain data that is copied, each with its class of rows.</summary>
     public string Source { get; internal set; } = "";
 
     /// <summary>

@@ -1,5 +1,6 @@
 using Microsoft.EntityFrameworkCore;
 using Microsoft.Extensions.DependencyInjection;
+using OrleansPbft.Projections;
 
 namespace OrleansPbft;
 
@@ -19,7 +20,7 @@ public static class ProjectionServiceCollectionExtensions
     /// <param name="map">Chooses which fields, states and collections of the grains become database rows.</param>
     /// <param name="database">
     /// Chooses the database, whose tables your migrations create. Null for SQLite in <c>CONTEXT.db</c> in the working
-    /// directory, which is created as a private file if it is missing.
+    /// directory, a private file whose tables the projection creates and keeps in the shape of the row classes.
     /// </param>
     /// <typeparam name="TContext">
     /// A context with a <c>DbSet</c> for each row class, and a <c>DbSet</c> of <see cref="ProjectionPosition"/>.
@@ -47,10 +48,15 @@ public static class ProjectionServiceCollectionExtensions
         var definition = new ProjectionBuilder();
         map(definition);
         return services
-            .AddDbContextFactory<TContext>(
-                database ?? (static options => options.UseSqlite($"Data Source={typeof(TContext).Name}.db"))
-            )
-            .AddSingleton(provider => new Projection<TContext>(provider, definition, createsTables: database is null))
+            .AddDbContextFactory<TContext>(options =>
+            {
+                RowConventions.AddTo(options, changesColumns: false);
+                if (database is null)
+                    options.UseSqlite($"Data Source={typeof(TContext).Name}.db").UseProjectionColumns();
+                else
+                    database(options);
+            })
+            .AddSingleton(provider => new Projection<TContext>(provider, definition, isDefault: database is null))
             .AddHostedService(static provider => provider.GetRequiredService<Projection<TContext>>());
     }
 }

@@ -2,6 +2,7 @@ using System.Data.Common;
 using Microsoft.Data.Sqlite;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.EntityFrameworkCore.Metadata;
 using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.Extensions.Logging;
 using OrleansPbft.ReplicatedGrains;
@@ -15,11 +16,13 @@ namespace OrleansPbft.Projections;
 /// position. It throws a <see cref="DbUpdateConcurrencyException"/> if another process has committed since. So no row
 /// is overwritten with an older value.
 /// </remarks>
+/// <param name="defaultFile">Null unless this is the default database.</param>
 internal sealed class ProjectionStore(
     string name,
     Func<CancellationToken, Task<DbContext>> open,
     List<Mapping> mappings,
     TimeSpan lease,
+    FileScrubber? defaultFile,
     ILogger log
 )
 {
@@ -36,8 +39,9 @@ internal sealed class ProjectionStore(
     /// <summary>The quoted name of the table of each <see cref="ProjectionPosition"/>, which the context chooses.</summary>
     public string PositionTable { get; private set; } = "";
 
-    /// <exception cref="InvalidOperationException">The context's model does not suit a projection.</exception>
-    public async Task PrepareAsync(bool createsTables, CancellationToken stop)
+    /// <returns>The shape of the tables in the default database; empty for another database.</returns>
+    /// <exception cref="InvalidOperationException">The model does not suit a projection, or a table lacks a column.</exception>
+    public async Task<string> PrepareAsync(CancellationToken stop)
     {
         await using var database = await open(stop);
         var positions = database.Model.FindEntityType(typeof(ProjectionPosition))
@@ -47,19 +51,25 @@ internal sealed class ProjectionStore(
         IsSqlite = database.Database.IsSqlite();
         var sql = database.GetService<ISqlGenerationHelper>();
         PositionTable = sql.DelimitIdentifier(positions.GetTableName()!, positions.GetSchema());
-        _tables =
-        [
-            .. mappings
-                .SelectMany(mapping => database.Model.FindEntityType(mapping.RowType)!.GetTableMappings())
-                .Select(mapped => sql.DelimitIdentifier(mapped.Table.Name, mapped.Table.Schema)),
-        ];
-        if (!createsTables)
-            return;
+        var tables = mappings
+            .SelectMany(mapping => database.Model.FindEntityType(mapping.RowType)!.GetTableMappings())
+            .Select(static mapped => mapped.Table)
+            .Distinct()
+            .ToDictionary(table => sql.DelimitIdentifier(table.Name, table.Schema));
+        _tables = [.. tables.Keys];
+        if (defaultFile is null)
+        {
+            foreach (var (quoted, table) in tables)
+                await RequireColumnsAsync(quoted, table, stop);
+            return "";
+        }
+
         // SQLite would let everybody read a new file, and gives its log the rights of the file. Entity Framework turns
         // that log on only if it creates the file itself.
         PrivateFiles.CreateIfMissing(database.Database.GetDbConnection().DataSource);
         await database.Database.ExecuteSqlRawAsync("PRAGMA journal_mode = 'wal'", stop);
         await database.Database.EnsureCreatedAsync(stop);
+        return DefaultTables.Describe(database);
     }
 
     public async Task<ProjectionPosition?> LoadAsync(CancellationToken stop)
@@ -72,12 +82,22 @@ internal sealed class ProjectionStore(
             .SingleOrDefaultAsync(position => position.Name == key, stop);
     }
 
-    /// <summary>Changes only the position, which is created if <paramref name="stored"/> is null.</summary>
-    public Task<ProjectionPosition> UpdateAsync(
+    /// <summary>Sets the position, which is created if <paramref name="stored"/> is null, and updates the default tables.</summary>
+    public Task<ProjectionPosition> BeginFillAsync(
         ProjectionPosition? stored,
         Action<ProjectionPosition> change,
         CancellationToken stop
-    ) => CommitAsync(stored, change, static (_, _) => Task.CompletedTask, stop);
+    ) =>
+        CommitAsync(
+            stored,
+            change,
+            (database, _) => defaultFile is null ? Task.CompletedTask : DefaultTables.UpdateAsync(database, stop),
+            stop
+        );
+
+    /// <inheritdoc cref="FileScrubber.ScrubAsync"/>
+    public Task ScrubAsync(bool isWaitedFor, CancellationToken stop) =>
+        defaultFile?.ScrubAsync(isWaitedFor, stop) ?? Task.CompletedTask;
 
     /// <summary>Brings <see cref="ProjectionPosition.Tables"/> up to date.</summary>
     /// <returns>The position, and the tables that still exist although their mappings were removed.</returns>
@@ -89,13 +109,13 @@ internal sealed class ProjectionStore(
         List<string> unmapped = [];
         foreach (var table in stored.Tables.Split('\n', StringSplitOptions.RemoveEmptyEntries).Except(_tables))
         {
-            if (await ExistsAsync(table, stop))
+            if (await FindColumnsAsync(table, stop) is not null)
                 unmapped.Add(table);
         }
 
         var tables = string.Join('\n', _tables.Union(unmapped).Order(StringComparer.Ordinal));
         if (tables != stored.Tables)
-            stored = await UpdateAsync(stored, next => next.Tables = tables, stop);
+            stored = await CommitAsync(stored, next => next.Tables = tables, static (_, _) => Task.CompletedTask, stop);
         return (stored, unmapped);
     }
 
@@ -192,24 +212,37 @@ internal sealed class ProjectionStore(
     /// <summary>PostgreSQL refuses U+0000 in text, and the record of a refusal must never be refused.</summary>
     private static string ToStorable(string text) => text.Replace('\0', '\uFFFD');
 
+    private async Task RequireColumnsAsync(string quoted, ITable table, CancellationToken stop)
+    {
+        if (await FindColumnsAsync(quoted, stop) is not ([_, ..] and var stored))
+            return;
+        var columns = table.Columns.Select(static column => column.Name);
+        if (columns.Except(stored, StringComparer.OrdinalIgnoreCase).ToList() is [_, ..] missing)
+            throw new InvalidOperationException(
+                $"The table {quoted} lacks the columns {string.Join(", ", missing)}. Add a migration to {name} with 'dotnet ef migrations add', and apply it."
+            );
+    }
+
     /// <summary>Queries the table, because catalogs differ. Entity Framework would log the expected error.</summary>
-    private async Task<bool> ExistsAsync(string table, CancellationToken stop)
+    /// <returns>Null if there is no such table, and no columns if it cannot be read.</returns>
+    private async Task<string[]?> FindColumnsAsync(string table, CancellationToken stop)
     {
         await using var database = await open(stop);
         await database.Database.OpenConnectionAsync(stop);
         await using var command = database.Database.GetDbConnection().CreateCommand();
-        command.CommandText = $"SELECT 1 FROM {table} WHERE 1 = 0";
+        command.CommandText = $"SELECT * FROM {table} WHERE 1 = 0";
         try
         {
-            await command.ExecuteScalarAsync(stop);
-            return true;
+            await using var reader = await command.ExecuteReaderAsync(stop);
+            return [.. Enumerable.Range(0, reader.FieldCount).Select(reader.GetName)];
         }
         catch (DbException failure) when (!failure.IsTransient)
         {
             // A missing permission does not show that the table is gone. SQL Server gives no SQLSTATE.
-            return failure is SqliteException sqlite
-                ? sqlite.SqliteErrorCode != 1
-                : failure.SqlState is not (null or "42P01" or "42S02");
+            var isMissing = failure is SqliteException sqlite
+                ? sqlite.SqliteErrorCode == 1
+                : failure.SqlState is null or "42P01" or "42S02";
+            return isMissing ? null : [];
         }
     }
 
@@ -284,6 +317,8 @@ internal sealed class ProjectionStore(
             async (database, next) =>
             {
                 written.Clear(); // the transaction may be retried
+                if (Array.Exists(rows, static row => row.IsErasure))
+                    defaultFile?.OnErased();
                 foreach (var table in rows.GroupBy(static row => row.Mapping))
                     written.AddRange(await table.Key.WriteAsync(database, [.. table], stop));
                 await RecordRefusalsAsync(database, next, written, stop);
@@ -334,6 +369,7 @@ internal sealed class ProjectionStore(
     {
         // The statements visit every row, so any time-out would keep a large enough table from ever becoming complete.
         database.Database.SetCommandTimeout(0);
+        defaultFile?.OnErased();
         var generation = next.Generation;
         await Refused(database).Where(entry => entry.Generation != generation).ExecuteDeleteAsync(stop);
         foreach (var mapping in mappings)
@@ -353,23 +389,25 @@ internal sealed class ProjectionStore(
         database.Database.AutoSavepointsEnabled = false;
         // The execution strategy may retry the transaction. If the first attempt did commit, the retry fails the
         // concurrency check, as if another process had committed.
-        return await database
-            .Database.CreateExecutionStrategy()
-            .ExecuteAsync(async () =>
-            {
-                database.ChangeTracker.Clear();
-                await using var transaction = await database.Database.BeginTransactionAsync(stop);
-                await LimitSilenceAsync(database, stop);
-                var next = stored?.Copy() ?? new() { Name = name };
-                database.Entry(next).State = stored is null ? EntityState.Added : EntityState.Unchanged;
-                advance(next);
-                next.Revision = Guid.NewGuid();
-                await database.SaveChangesAsync(stop); // the position row goes first, to lock other processes out
-                await write(database, next);
-                await database.SaveChangesAsync(stop);
-                await transaction.CommitAsync(stop);
-                return next.Copy();
-            });
+        return defaultFile is null
+            ? await database.Database.CreateExecutionStrategy().ExecuteAsync(AttemptAsync)
+            : await defaultFile.WriteAsync(database, AttemptAsync, stop);
+
+        async Task<ProjectionPosition> AttemptAsync()
+        {
+            database.ChangeTracker.Clear();
+            await using var transaction = await database.Database.BeginTransactionAsync(stop);
+            await LimitSilenceAsync(database, stop);
+            var next = stored?.Copy() ?? new() { Name = name };
+            database.Entry(next).State = stored is null ? EntityState.Added : EntityState.Unchanged;
+            advance(next);
+            next.Revision = Guid.NewGuid();
+            await database.SaveChangesAsync(stop); // the position row goes first, to lock other processes out
+            await write(database, next);
+            await database.SaveChangesAsync(stop);
+            await transaction.CommitAsync(stop);
+            return next.Copy();
+        }
     }
 
     /// <summary>Has PostgreSQL end this transaction if its process vanishes. By default, its locks would last for hours.</summary>

@@ -71,7 +71,7 @@ internal class TableMapping<TRow>(string source, Func<string, byte[], ValueReade
             if (
                 RowComparer.FindDifference(database.Model.FindRuntimeEntityType(row.GetType())!, row, found) is { } name
             )
-                return $"The database would change {name}, for example by rounding or cutting it. Choose a column that holds the value, or convert the value in the mapping.";
+                return $"The column or its converter would change {name}, for example by rounding or cutting it. Choose a column that holds the value, or round in the mapping. A cast from double to decimal needs that too, because it keeps all binary digits.";
         }
 
         return null;

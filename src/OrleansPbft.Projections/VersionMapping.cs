@@ -21,7 +21,7 @@ internal sealed class VersionMapping<TRow>(string grain, string[] members)
     public override ProjectedRow[] Substitute(ProjectedRow[] refused)
     {
         foreach (var row in refused.Cast<TRow>().Where(static row => row.Value is not null))
-            (row.Status, row.Value) = (VersionRow.Unknown, null);
+            (row.Status, row.Value, row.NumericValue, row.TimeValue) = (VersionRow.Unknown, null, null, null);
         return refused;
     }
 
@@ -32,24 +32,34 @@ internal sealed class VersionMapping<TRow>(string grain, string[] members)
     )
     {
         var ids = changes.Select(static change => change.Id).ToList();
-        var replaced = await RowsOf(database, ids)
-            .Select(static row => new { row.GrainHash, row.ValidFrom })
-            .ToListAsync(stop);
+        var earliest = RowsOf(database, ids)
+            .GroupBy(static row => row.GrainHash)
+            .Select(static rows => new { Grain = rows.Key, Since = rows.Min(static row => row.ValidFrom) });
+        var replaced = await earliest.ToListAsync(stop);
         var written = await base.WriteAsync(database, changes, stop);
-        var touched = written
+
+        // Each grain has a bound of its own, because the row of an erasure begins at the earliest time.
+        var affected =
+            from bound in earliest
+            join row in Rows(database) on bound.Grain equals row.GrainHash
+            where row.ValidUntil >= bound.Since
+            select row.Id;
+        await EndPeriodsAsync(database, Rows(database).Where(row => affected.Contains(row.Id)), stop);
+
+        // A row that is gone for good may have ended an earlier period.
+        var rewritten = written
             .SelectMany(static change => change.Rows.Cast<TRow>())
-            .Select(static row => new { row.GrainHash, row.ValidFrom })
-            .Concat(replaced)
-            .ToList();
-        if (touched is [])
-            return written;
-        var grains = touched.Select(static row => row.GrainHash).Distinct().ToList();
-        var since = DateTime.SpecifyKind(touched.Min(static row => row.ValidFrom), DateTimeKind.Utc);
-        await EndPeriodsAsync(
-            database,
-            Rows(database).Where(row => EF.Parameter(grains).Contains(row.GrainHash) && row.ValidUntil >= since),
-            stop
-        );
+            .ToLookup(static row => row.GrainHash);
+        foreach (var bound in replaced.Where(bound => rewritten[bound.Grain].All(row => row.ValidFrom > bound.Since)))
+        {
+            var since = DateTime.SpecifyKind(bound.Since, DateTimeKind.Utc);
+            await EndPeriodsAsync(
+                database,
+                Rows(database).Where(row => row.GrainHash == bound.Grain && row.ValidUntil >= since),
+                stop
+            );
+        }
+
         return written;
     }
 
@@ -95,22 +105,21 @@ internal sealed class VersionMapping<TRow>(string grain, string[] members)
     private static Task<int> EndPeriodsAsync(DbContext database, IQueryable<TRow> rows, CancellationToken stop)
     {
         var all = Rows(database);
-        return rows.ExecuteUpdateAsync(
-            columns =>
-                columns.SetProperty(
-                    static row => row.ValidUntil,
-                    row =>
-                        all.Where(next =>
-                                next.GrainHash == row.GrainHash
-                                && next.Member == row.Member
-                                && next.Ordinal > row.Ordinal
-                            )
-                            .OrderBy(next => next.Ordinal)
-                            .Select(next => (DateTime?)next.ValidFrom)
-                            .FirstOrDefault()
-                        ?? Never
-                ),
-            stop
-        );
+        return rows.Select(row => new
+            {
+                Row = row,
+                End = all.Where(next =>
+                        next.GrainHash == row.GrainHash && next.Member == row.Member && next.Ordinal > row.Ordinal
+                    )
+                    .OrderBy(next => next.Ordinal)
+                    .Select(next => (DateTime?)next.ValidFrom)
+                    .FirstOrDefault()
+                    ?? Never,
+            })
+            .Where(static period => period.Row.ValidUntil != period.End)
+            .ExecuteUpdateAsync(
+                static columns => columns.SetProperty(period => period.Row.ValidUntil, period => period.End),
+                stop
+            );
     }
 }

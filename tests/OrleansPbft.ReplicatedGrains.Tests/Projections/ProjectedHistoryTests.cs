@@ -94,6 +94,67 @@ public sealed class ProjectedHistoryTests : IAsyncDisposable
         Assert.All(keys, key => Assert.Equal(expected[key], HoldersOf(key, days: 40)));
     }
 
+    [Theory]
+    [MemberData(nameof(Providers))]
+    public async Task Versions_compare_by_value_in_plain_SQL_and_their_times_are_UTC(string provider)
+    {
+        (string Holder, int Price)[] sales =
+        [
+            ("2030-01-02T08:00:00+09:00", 9),
+            ("2030-01-01T23:30:00.1234567Z", 100),
+            ("2030-01-01", 20),
+            ("1.02:00:00", 5),
+        ];
+        foreach (var (holder, price) in sales)
+            await DeedOf("a").Sell(holder, price);
+        await _rig.UseAsync(provider);
+
+        var projection = await _rig.StartHostAsync(static builder =>
+            builder.From<IProjectedDeed>().MapVersions<HolderRow>("state.holder", "state.price")
+        );
+
+        Assert.Equal(0, await Hosts.WaitAsync(projection));
+        Assert.Equal(["5", "9", "20", "100", "1.02:00:00"], ValuesBy(nameof(VersionRow.NumericValue)));
+        Assert.Equal([sales[2].Holder, sales[0].Holder, sales[1].Holder], ValuesBy(nameof(VersionRow.TimeValue)));
+        var row = _rig.Query(static database => database.Holders.First(row => row.TimeValue != null));
+        Assert.All([row.ValidFrom, row.ValidUntil, row.TimeValue!.Value], static time =>
+            Assert.Equal(DateTimeKind.Utc, time.Kind)
+        );
+
+        string[] ValuesBy(string column)
+        {
+            var sql = $"""SELECT "Value" FROM "Holders" WHERE "{column}" IS NOT NULL ORDER BY "{column}";""";
+            return _rig.Query(database => database.Database.SqlQueryRaw<string>(sql).ToArray());
+        }
+    }
+
+    [Fact]
+    public async Task An_erasure_rewrites_no_version_of_another_grain()
+    {
+        for (var change = 0; change < 20; change++)
+        {
+            await DeedOf("a").Give($"{change}");
+            NextDay();
+        }
+
+        await DeedOf("b").Give("bob");
+        await StartAsync("SQLite");
+        await _rig.StopAllAsync();
+        _rig.Execute(
+            """
+            CREATE TABLE updates (grain);
+            CREATE TRIGGER counting AFTER UPDATE ON Holders BEGIN INSERT INTO updates VALUES (new.GrainKey); END
+            """
+        );
+        await DeedOf("a").Give("ann");
+        await DeedOf("b").Forget();
+
+        await Hosts.WaitAsync(await _rig.StartHostAsync(static builder => Map(builder)));
+
+        Assert.Equal(1, _rig.Query(static db => db.Database.ExecuteSqlRaw("DELETE FROM updates WHERE grain = 'a'")));
+        Assert.Equal(["19", "ann"], HoldersOf("a", days: 21)[^2..]);
+    }
+
     [Fact]
     public async Task No_value_is_carried_across_a_time_without_a_history()
     {

@@ -498,6 +498,70 @@ public sealed class ProjectionTests : IAsyncDisposable
         await _rig.AssertCurrentAsync(next, "a");
     }
 
+    [Fact]
+    public async Task A_changed_mapping_fills_its_table_again_and_an_unchanged_one_does_not()
+    {
+        await _rig.UseAsync("SQLite");
+        await GrainOf("a").Put("tea", 500);
+        await WaitAsync(await StartAsync(divisor: 1));
+        var generation = _rig.Query(static database => database.Positions.Single().Generation);
+        await _rig.StopAllAsync();
+
+        var cents = await StartAsync(divisor: 1);
+        await WaitAsync(cents);
+        Assert.Equal(generation, _rig.Query(static database => database.Positions.Single().Generation));
+
+        var euros = await StartAsync(divisor: 100);
+        await WaitAsync(euros);
+        Assert.Equal(5, _rig.Query(static database => database.Items.Single().Count));
+
+        // The earlier process does not take the tables back.
+        await GrainOf("a").Put("tea", 700);
+        var refusal = await Assert.ThrowsAsync<InvalidOperationException>(() => WaitAsync(cents));
+        Assert.Contains("If this process is outdated, stop it.", refusal.Message);
+        await WaitAsync(euros);
+        Assert.Equal(7, _rig.Query(static database => database.Items.Single().Count));
+
+        Task<Projection<ProjectionRig.Stock>> StartAsync(int divisor)
+        {
+            _rig.MapItem = item => new() { Name = item.Key, Count = item.Value / divisor };
+            return _rig.StartAsync();
+        }
+    }
+
+    [Fact]
+    public async Task A_final_failure_ends_every_wait_until_it_is_repaired()
+    {
+        await _rig.UseAsync("PostgreSQL");
+        await GrainOf("a").Put("tea", 1);
+        await WaitAsync(await _rig.StartAsync());
+        await _rig.StopAllAsync();
+        _rig.Execute("""UPDATE "Positions" SET "Cluster" = 'production'; ALTER TABLE "Items" RENAME "Price" TO cost""");
+
+        var projection = await _rig.StartAsync();
+
+        await AssertWaitsFailAsync("lacks the columns Price. Add a migration");
+        _rig.Execute("""ALTER TABLE "Items" RENAME cost TO "Price";""");
+        await AssertWaitsFailAsync("The tables belong to the cluster production");
+        _rig.Execute("""DELETE FROM "Positions";""");
+        await _rig.AssertCurrentAsync(projection, "a");
+        await projection.StopAsync(Cancelled);
+        await GrainOf("a").Put("tea", 2);
+        Assert.Contains("has stopped", await FailureOfAsync(WaitAsync(projection)));
+
+        async Task AssertWaitsFailAsync(string reason) =>
+            Assert.All(
+                await Task.WhenAll(
+                    FailureOfAsync(WaitAsync(projection)),
+                    FailureOfAsync(projection.RetryRefusedAsync(Cancelled))
+                ),
+                message => Assert.Contains(reason, message)
+            );
+
+        static async Task<string> FailureOfAsync(Task<long> wait) =>
+            (await Assert.ThrowsAsync<InvalidOperationException>(() => wait.InTime())).Message;
+    }
+
     [Theory]
     [InlineData("SQLite")]
     [InlineData("PostgreSQL", Traits = ["Category", "Long"])]
