@@ -40,6 +40,9 @@ internal sealed class RowSender(GrainClient grains, string load, long retention,
     /// <summary>True if the user has checked that the rows in doubt have not run.</summary>
     public bool ResendsInDoubt { get; init; }
 
+    /// <summary>True once this run may have sent a row.</summary>
+    public bool HasSent { get; private set; }
+
     /// <summary>The time for <see cref="RowProgress.SentAt"/>. A monotonic clock would stop while the machine sleeps.</summary>
     public long Now => time.GetUtcNow().ToUnixTimeSeconds();
 
@@ -87,6 +90,7 @@ internal sealed class RowSender(GrainClient grains, string load, long retention,
         CancellationToken cancellationToken
     )
     {
+        HasSent = true;
         var (call, mayHaveRun) = (row.Call with { Id = IdOf(row, sent) }, !isFirst);
         RowProgress done = sent with { State = RowState.Done };
         try

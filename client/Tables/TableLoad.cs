@@ -156,7 +156,9 @@ internal sealed record TableLoad(string Grain, string Method, string File, Table
                 return Interrupted(failure);
             path = Loaded() < table.Count ? rejected.Save(progress.Path) : null;
         }
-        catch (Exception failure) when (Failures.Describe(failure) is not null) // such as a full disk
+        // A full disk, for example. A damaged progress file explains itself, unless this run has sent rows.
+        catch (Exception failure)
+            when (Failures.Describe(failure) is not null && (sender.HasSent || failure is not InvalidDataException))
         {
             return Interrupted(failure);
         }
@@ -213,7 +215,12 @@ internal sealed record TableLoad(string Grain, string Method, string File, Table
                 failure,
                 hasEffects: true,
                 [
-                    $"The load has stopped, with at least {Rows(Loaded())} of {table.Count:N0} loaded. Run the same command soon to continue. No row runs twice.",
+                    $"The load has stopped, with at least {Rows(Loaded())} of {table.Count:N0} loaded."
+                        + (
+                            failure is InvalidDataException
+                                ? ""
+                                : " Run the same command soon to continue. No row runs twice."
+                        ),
                     $"If you move the table, move {progress.Path} too. Without it, every row runs again.",
                 ],
                 new { loaded = Loaded() }

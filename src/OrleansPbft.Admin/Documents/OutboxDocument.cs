@@ -80,6 +80,6 @@ internal sealed record OutboxReleaseAnswer(bool WasHeld)
     public static async Task<OutboxReleaseAnswer> RequestAsync(Uri silo, CancellationToken cancelled)
     {
         var answer = await SiloHttp.AskAsync(HttpMethod.Post, silo, Path, json: null, cancelled);
-        return SiloHttp.Read(answer, StatusJson.Default.OutboxReleaseAnswer, silo, Path);
+        return SiloHttp.Read(answer, StatusJson.Default.OutboxReleaseAnswer, silo, Path, isOfChange: true);
     }
 }
