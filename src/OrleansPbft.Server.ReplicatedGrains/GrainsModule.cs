@@ -123,7 +123,7 @@ internal sealed class GrainsModule : IGrainsModule
     /// includes classes that only implement a replicated grain's interface, so that validation can reject them.
     /// </summary>
     public static IEnumerable<Type> TypesIn(IServiceProvider provider) =>
-        ProgramOf(provider)
+        provider
             .GetRequiredService<IOptions<TypeManifestOptions>>()
             .Value.InterfaceImplementations.Where(GrainClassCheck.IsGrain);
 

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging.Console;
 using Microsoft.Extensions.Options;
+using Orleans.Serialization.Configuration;
 using OrleansPbft.Storage;
 
 namespace OrleansPbft.Server;
@@ -35,6 +36,12 @@ internal sealed class Rehearsal(IServiceProvider application, string directory) 
             .AddConsole(static options => options.FormatterName = nameof(LogFormatter))
             .AddConsoleFormatter<LogFormatter, ConsoleFormatterOptions>();
         builder.Services.AddSingleton(new RehearsedProgram(application));
+        builder.Services.PostConfigure<TypeManifestOptions>(types =>
+        {
+            var chosen = application.GetRequiredService<IOptions<TypeManifestOptions>>().Value;
+            types.InterfaceImplementations.Clear();
+            types.InterfaceImplementations.UnionWith(chosen.InterfaceImplementations);
+        });
         return builder
             .UseOrleans(silo => silo.UseSingleSiloClustering().AddPbftLocalCluster(Configure).AddPbftEndpoints(url))
             .Build();

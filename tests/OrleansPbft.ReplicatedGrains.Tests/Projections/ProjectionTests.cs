@@ -592,6 +592,20 @@ public sealed class ProjectionTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_rehearsal_takes_over_no_tables_even_with_SQLite()
+    {
+        await _rig.UseAsync("SQLite");
+        await _rig.AssertCurrentAsync(await _rig.StartAsync());
+        await _rig.StopAllAsync();
+        await GrainOf("a").Put("tea", 1);
+
+        var copy = await _rig.StartAsync(connect: () => new RehearsalClient(_rig.Client));
+
+        await WaitForFailureAsync(copy, "The tables belong to the cluster");
+        Assert.Equal(0, Items);
+    }
+
+    [Fact]
     [Trait("Category", "Nightly")]
     public async Task A_projection_given_a_federation_members_address_reports_the_remedy_and_reconnects()
     {
@@ -784,5 +798,16 @@ public sealed class ProjectionTests : IAsyncDisposable
         public string? Email { get; init; }
 
         public StateRow? QuotaGrain { get; init; }
+    }
+
+    private sealed class RehearsalClient(IPbftClient inner) : DelegatingPbftClient(inner), IPbftClient
+    {
+        IPbftClient IPbftClient.Signer => this;
+
+        ClusterInfo? IPbftClient.Cluster { get; } =
+            new(TestMembers.Found().Current.Membership, new() { Cluster = new(4) }, GrainCall.Service)
+            {
+                IsRehearsal = true,
+            };
     }
 }

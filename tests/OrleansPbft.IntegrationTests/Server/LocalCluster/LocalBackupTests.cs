@@ -54,7 +54,8 @@ public sealed class LocalBackupTests : IDisposable
             .Fails("One file is of the cluster");
         await VerifyChangedAsync("alice", "alicf").Fails("is not a valid backup");
         await VerifyChangedAsync("\"replica-", "\"replicb-").Fails("is not that of a member");
-        await VerifyChangedAsync("\"formatVersion\":2", "\"formatVersion\":9").Fails("Use a newer release");
+        await VerifyChangedAsync($"\"formatVersion\":{Core.FormatVersions.Newest}", "\"formatVersion\":9")
+            .Fails("Use a newer release");
 
         var restored = await ConsoleRun
             .OfAsync("cluster", "recover", "--backup", Backup, "--out", PathOf("restored"), "--json")

@@ -34,7 +34,9 @@ public sealed class LocalRestoreTests : IDisposable
     public async Task The_first_start_needs_the_old_settings_and_names_them()
     {
         WriteBackup();
-        var id = (await RecoverAsync("--json").Json()).GetProperty("cluster").GetString();
+        var json = await RecoverAsync("--json").Json();
+        var id = json.GetProperty("cluster").GetString();
+        Assert.Empty(JsonFields.Problems("cluster recover (local)", json));
 
         AssertRefused("Set --Pbft:MaxStateMiB=77.", static options => options.MaxStateMiB = 78);
         AssertRefused($"Set --Pbft:RoleAuthority=\"{OldSilo}\".", static options => options.RoleAuthority = "");
@@ -225,6 +227,7 @@ public sealed class LocalRestoreTests : IDisposable
         (options.JournalDirectory, options.Protocol.FormatVersion) = (PbftOptions.InMemory, version);
         var cluster = LocalKeys.CreateCluster(options);
         var table = new StateTable();
+        table.SetHeader(new byte[sizeof(long)]);
         foreach (var key in hasCallIds ? ["~call/a", $"~room/{OldSilo}"] : (string[])["deed"])
             table.Set(Encoding.UTF8.GetBytes(key), [1]);
         var name = hasCallIds ? ExportedEntry.GrainsTable : new KeyValueStore().Name;
