@@ -129,7 +129,7 @@ open_gate() { rm gate; }
 # start_local EDITION [SETTING...]. FrozenLocalClusterTests starts a recorded cluster with the same settings.
 start_local() {
   local founds=()
-  [ -d data ] || founds=(--Environment Development) # the releases have no Pbft:AllowNewCluster
+  [ -d data ] || founds=(--Environment Development) # the releases have no --new-cluster
   : >silo.log
   "$work/$build/dotnet" "$(application "$1")" --Urls "$(endpoint_of replica-0)" --Pbft:JournalDirectory data "${founds[@]}" \
     --Pbft:Service Grains,KeyValueStore --Pbft:LedgerMiB 16 --Pbft:CheckpointInterval 8 \

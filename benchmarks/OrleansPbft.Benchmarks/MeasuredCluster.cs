@@ -250,7 +250,7 @@ internal sealed class MeasuredCluster : FederationRig<Process>, IDisposable
             _ when HasMetrics => [.. base.ArgumentsOf(replica), $"--Pbft:Monitoring:Urls={MonitoringOf(replica)}"],
             _ when !IsLocal => base.ArgumentsOf(replica),
             ClusterKind.LocalInMemory => [.. local, "--Pbft:JournalDirectory=:memory:"],
-            // Development founds a cluster, and is understood by the releases that have no AllowNewCluster.
+            // Development founds a cluster, and is understood by the releases that have no --new-cluster.
             _ =>
             [
                 .. local,

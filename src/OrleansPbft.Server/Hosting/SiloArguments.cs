@@ -4,11 +4,13 @@ namespace OrleansPbft.Server;
 /// <param name="Folder">
 /// The folder with the silo's keys and configuration, from <c>--config</c>; null for a local cluster.
 /// </param>
-internal sealed record SiloArguments(string? Folder, string[] Settings)
+/// <param name="IsNewCluster">True if the silo may found a local cluster.</param>
+internal sealed record SiloArguments(string? Folder, bool IsNewCluster, string[] Settings)
 {
     private const string FolderOption = "--config";
+    private const string NewClusterOption = "--new-cluster";
 
-    /// <summary>Reads <c>--config FOLDER</c> or <c>--config=FOLDER</c>.</summary>
+    /// <summary>Reads <c>--new-cluster</c>, and <c>--config FOLDER</c> or <c>--config=FOLDER</c>.</summary>
     public static SiloArguments Parse(IReadOnlyList<string> arguments, List<string> problems)
     {
         var settings = new List<string>();
@@ -25,6 +27,9 @@ internal sealed record SiloArguments(string? Folder, string[] Settings)
                 problems.Add($"{FolderOption} has no value. Write: --config cluster/replica-2");
         }
 
-        return new(folder, [.. settings]);
+        var isNewCluster = settings.RemoveAll(static argument => argument == NewClusterOption) > 0;
+        if (isNewCluster && folder is not null)
+            problems.Add($"{NewClusterOption} founds a local cluster. With {FolderOption}, leave it out.");
+        return new(folder, isNewCluster, [.. settings]);
     }
 }

@@ -124,6 +124,7 @@ internal static class SiloRunner
                    {Command} --config cluster/replica-2 [--SETTING=VALUE ...]
 
               --config FOLDER    the folder of the organisation, which the console's 'keys init' or 'keys member' makes
+              --new-cluster      found a local cluster if its directory has none; needed once, except in Development
 
             'pbft docs options' explains all settings. The appsettings.json in the --config folder overrides the
             program's, the environment (Pbft__Replicas=7) overrides both, and the command line overrides everything:
@@ -132,7 +133,6 @@ internal static class SiloRunner
               --Pbft:Service=Grains,KeyValueStore   the services to run, with commas
               --Urls=http://127.0.0.1:5081          the address to listen on
               --Pbft:JournalDirectory=FOLDER        keep the data there instead of in {LocalStorage.DefaultDirectory}; {PbftOptions.InMemory} keeps nothing
-              --Pbft:AllowNewCluster=true           found a cluster if that folder has none; the default in Development
               --Pbft:Monitoring:Urls=URL            serve health and Prometheus metrics there, such as {MonitoringServer.ExampleUrl}
               --Pbft:Telemetry:Console=true         print each traced span (in Development)
               --Pbft:Telemetry:SampleRatio=1        trace every request
@@ -148,7 +148,7 @@ internal static class SiloRunner
     )
     {
         var found = new List<string>();
-        var (path, settingArguments) = SiloArguments.Parse(arguments, found);
+        var (path, isNewCluster, settingArguments) = SiloArguments.Parse(arguments, found);
         var folder = path is null ? null : ReplicaFolder.Load(path, found);
         if (path is not null && folder is null)
             throw PbftOptions.Invalid(found);
@@ -201,7 +201,12 @@ internal static class SiloRunner
         {
             silo = folder switch
             {
-                null => silo.UseSingleSiloClustering().AddPbftLocalCluster(LocalStorage.UseDefault),
+                null => silo.UseSingleSiloClustering()
+                    .AddPbftLocalCluster(options =>
+                    {
+                        LocalStorage.UseDefault(options);
+                        options.AllowNewCluster |= isNewCluster;
+                    }),
                 _ when isFederation => silo.UseSingleSiloClustering().AddFederationMember(folder),
                 _ => silo.UseFileClustering(
                         folder.PathOf(settings.Silos.File),

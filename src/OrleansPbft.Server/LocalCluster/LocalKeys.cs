@@ -89,7 +89,7 @@ internal static class LocalKeys
             {
                 throw new JournalLostException(
                     $"There is no cluster in {Path.GetFullPath(journalDirectory)}. Nothing was changed. If its data is elsewhere, start in that folder, mount its volume, or set Pbft:JournalDirectory. "
-                        + "To found a new, empty cluster, start once with --Pbft:AllowNewCluster=true."
+                        + "To found a new, empty cluster, start once with --new-cluster. A host of your own sets PbftOptions.AllowNewCluster."
                 );
             }
 

@@ -33,5 +33,5 @@ internal static class LocalStorage
     /// <summary>The last sentence of each error about data that does not fit this build or its settings.</summary>
     public static string HowToStartEmpty(string directory) =>
         $"To start empty, move {Path.GetFullPath(directory)} away, or set Pbft:JournalDirectory to another directory or to {PbftOptions.InMemory}. "
-        + "Outside Development, a new cluster needs --Pbft:AllowNewCluster=true.";
+        + "Outside Development, a new cluster needs --new-cluster.";
 }

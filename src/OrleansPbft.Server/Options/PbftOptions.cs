@@ -150,6 +150,10 @@ public sealed class PbftOptions
     /// start, so that a wrong folder or a missing volume stops the silo. Other clusters ignore it.
     /// </summary>
     /// <value>True by default in the Development environment, false in every other.</value>
+    /// <remarks>
+    /// It has no setting, which could stay in a file. <see cref="PbftHost.Run"/> sets it for the argument <c>--new-cluster</c>.
+    /// </remarks>
+    [CodeOnly]
     public bool AllowNewCluster { get; set; }
 
     /// <summary>

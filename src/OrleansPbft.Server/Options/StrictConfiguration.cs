@@ -94,6 +94,7 @@ internal static class StrictConfiguration
             .GetType()
             .GetProperties(BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.Instance)
             .Where(static property => property.GetMethod!.IsPublic || property.IsDefined(typeof(SettingAttribute)))
+            .Where(static property => !property.IsDefined(typeof(CodeOnlyAttribute)))
             .Where(static property =>
                 property.PropertyType != typeof(ClusterSize) && !property.PropertyType.IsInterface
             )
@@ -144,3 +145,7 @@ internal static class StrictConfiguration
 /// <summary>Marks an internal property that <see cref="StrictConfiguration"/> binds like a public one.</summary>
 [AttributeUsage(AttributeTargets.Property)]
 internal sealed class SettingAttribute : Attribute;
+
+/// <summary>Marks a public property that <see cref="StrictConfiguration"/> does not bind.</summary>
+[AttributeUsage(AttributeTargets.Property)]
+internal sealed class CodeOnlyAttribute : Attribute;

@@ -20,7 +20,6 @@ public sealed partial class OptionReferenceTests
         "Urls",
         "Pbft:Replicas",
         "Pbft:JournalDirectory",
-        "Pbft:AllowNewCluster",
         "Pbft:RoleAuthority",
         "Pbft:LedgerMiB",
         "Pbft:MaxStateMiB",

@@ -105,10 +105,13 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
         ];
         var start = CreateStartInfo(command[0], command[1..]);
         start.Environment["Pbft__Client__OpenAccess"] = "All"; // TestHost.DefaultAccess overrides this
-        start.Environment["Pbft__AllowNewCluster"] = "true";
+        if (Has("--Pbft:JournalDirectory=") && !Has("--config"))
+            start.ArgumentList.Add("--new-cluster");
         foreach (var (name, value) in ShortLived.Concat([.. environment]))
             start.Environment[name] = value;
         return new(Process.Start(start)!);
+
+        bool Has(string option) => Array.Exists(command, word => word.StartsWith(option, StringComparison.Ordinal));
     }
 
     /// <summary>Gets the assembly of a program, by its name in the test project's file.</summary>

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 
 namespace OrleansPbft.Tests;
@@ -17,13 +18,11 @@ internal static class TestHost
     /// <param name="settings">Settings, as on a command line.</param>
     public static IHost BuildSilo(Action<ISiloBuilder> configure, params string[] settings) =>
         new DirectoryStoppingHost(
-            Host.CreateEmptyApplicationBuilder(
-                    new() { Args = [$"--{OpenAccessKey}=All", "--Pbft:AllowNewCluster=true", .. settings] }
-                )
+            Host.CreateEmptyApplicationBuilder(new() { Args = [$"--{OpenAccessKey}=All", .. settings] })
                 .UseOrleans(silo =>
                 {
                     configure(silo.UseSmallDirectoryCache());
-                    silo.DefaultToMemory();
+                    AllowNewCluster(silo.DefaultToMemory());
                 })
                 .Build()
         );
@@ -66,6 +65,18 @@ internal static class TestHost
     {
         await host.StopAsync(CancellationToken.None).InTime();
         await ((IAsyncDisposable)host).DisposeAsync();
+    }
+
+    /// <summary>Lets a local cluster be founded. This project does not reference the server, and so its options.</summary>
+    private static void AllowNewCluster(ISiloBuilder silo)
+    {
+        if (Type.GetType("OrleansPbft.PbftOptions, OrleansPbft.Server") is not { } type)
+            return;
+        Action<object> allow = options => type.GetProperty(nameof(AllowNewCluster))!.SetValue(options, true);
+        silo.Services.AddSingleton(
+            typeof(IConfigureOptions<>).MakeGenericType(type),
+            Activator.CreateInstance(typeof(ConfigureOptions<>).MakeGenericType(type), allow)!
+        );
     }
 
     /// <summary>

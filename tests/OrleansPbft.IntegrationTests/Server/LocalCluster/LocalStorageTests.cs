@@ -49,19 +49,18 @@ public sealed class LocalStorageTests : IDisposable
     }
 
     [Theory]
-    [InlineData("Production", "", false)]
-    [InlineData("Staging", "", false)]
-    [InlineData("Production", "true", true)]
-    [InlineData("Development", "", true)]
-    [InlineData("Development", "false", false)]
-    public void Outside_development_a_cluster_is_founded_only_on_request(string environment, string allows, bool founds)
+    [InlineData("Production", null, false)]
+    [InlineData("Staging", null, false)]
+    [InlineData("Production", true, true)]
+    [InlineData("Development", null, true)]
+    [InlineData("Development", false, false)]
+    public void Outside_development_a_cluster_is_founded_only_on_request(string environment, bool? allows, bool founds)
     {
         var data = Path.Combine(_directory.FullName, "data");
-        var host = Host.CreateEmptyApplicationBuilder(
-            new() { EnvironmentName = environment, Args = [$"--Pbft:AllowNewCluster={allows}"] }
-        );
+        var host = Host.CreateEmptyApplicationBuilder(new() { EnvironmentName = environment });
         var options = new PbftOptions { JournalDirectory = data };
         options.Bind(host.Configuration, host.Environment);
+        options.AllowNewCluster = allows ?? options.AllowNewCluster;
 
         if (founds)
         {
@@ -74,7 +73,7 @@ public sealed class LocalStorageTests : IDisposable
 
         var refusal = Assert.ThrowsAny<JournalException>(() => LocalKeys.CreateCluster(options));
         Assert.Contains($"There is no cluster in {data}", refusal.Message, StringComparison.Ordinal);
-        Assert.Contains("--Pbft:AllowNewCluster=true", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("--new-cluster", refusal.Message, StringComparison.Ordinal);
         Assert.Empty(_directory.GetFileSystemInfos());
     }
 
