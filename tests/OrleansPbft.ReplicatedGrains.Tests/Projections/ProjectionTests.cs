@@ -809,5 +809,7 @@ public sealed class ProjectionTests : IAsyncDisposable
             {
                 IsRehearsal = true,
             };
+
+        IPbftClient IPbftClient.For(string service) => new RehearsalClient(For(service));
     }
 }
