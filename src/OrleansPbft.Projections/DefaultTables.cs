@@ -51,6 +51,11 @@ internal static class DefaultTables
             .Database.SqlQuery<string>($"SELECT name FROM pragma_table_info({table.Name})")
             .ToListAsync(stop);
         var sql = database.GetService<ISqlGenerationHelper>();
+        // The model's own indexes come with the statements, also those to which it gives a name.
+        foreach (var index in table.Indexes)
+            additions.RemoveAll(addition =>
+                addition.Contains($" INDEX {sql.DelimitIdentifier(index.Name)} ON ", StringComparison.Ordinal)
+            );
         var copied = (
             from column in table.Columns
             where column.ComputedColumnSql is null
@@ -73,7 +78,7 @@ internal static class DefaultTables
                     ? []
                     : (string[])[$"INSERT OR IGNORE INTO {name} ({to}) SELECT {from} FROM pbft_replaced"],
                 "DROP TABLE pbft_replaced",
-                .. additions.Except(statements),
+                .. additions,
             ],
             stop
         );

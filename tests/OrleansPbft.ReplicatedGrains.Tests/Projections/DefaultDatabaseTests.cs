@@ -61,6 +61,23 @@ public sealed class DefaultDatabaseTests : IAsyncDisposable
         );
         DateTimeOffset instant = Noon;
         Assert.Equal("1", book.Fees.Single(row => row.At == instant).GrainKey);
+        List<DateTimeOffset> instants = [instant, instant.AddDays(1)];
+        Assert.Equal("1", book.Fees.Single(row => instants.Contains(row.At)).GrainKey);
+        Assert.Equal(
+            5,
+            book.Fees.Count(row => book.Fees.Where(same => same.Id == row.Id).Select(same => same.At).First() == row.At)
+        );
+        Execute("UPDATE Fees SET AtExact = '2026-04-03 13:00:00+01:00' WHERE GrainKey = '0'"); // the instant of row 1
+        Assert.Equal(
+            7,
+            book.Fees.Join(book.Fees, static row => row.At, static row => row.At, static (row, _) => row.Id).Count()
+        );
+        Assert.Equal(
+            2,
+            book.Fees.Count(row =>
+                book.Fees.Where(other => other.GrainKey == "1").Select(other => other.At).Contains(row.At)
+            )
+        );
         Assert.Equal(19.99m, rows[2].Rounded);
         Assert.Equal(DateTimeKind.Utc, book.Entries.Max(static row => row.Time).Kind);
     }
@@ -83,6 +100,7 @@ public sealed class DefaultDatabaseTests : IAsyncDisposable
             ALTER TABLE Versions DROP COLUMN TimeValue;
             UPDATE Positions SET Source = 'checked' || substr(Source, instr(Source, ':'));
             CREATE VIEW highest AS SELECT max(Fee) FROM Fees;
+            CREATE INDEX "Slowest" ON "Fees" ("Took");
             CREATE INDEX own ON Fees (GrainKey);
             CREATE TABLE notes AS SELECT 'kept' AS note UNION ALL SELECT 'secret';
             DELETE FROM notes WHERE note <> 'kept';
@@ -209,6 +227,7 @@ public sealed class DefaultDatabaseTests : IAsyncDisposable
         protected override void OnModelCreating(ModelBuilder modelBuilder)
         {
             modelBuilder.Entity<FeeRow>().HasIndex(static row => new { row.Fee, row.At });
+            modelBuilder.Entity<FeeRow>().HasIndex(static row => row.Took).HasDatabaseName("Slowest");
             modelBuilder.Entity<FeeRow>().Property(static row => row.Rounded).HasConversion<double>();
         }
     }
