@@ -15,8 +15,6 @@ namespace OrleansPbft.ClientConsole.Commands;
 internal sealed class LocalRecovery(Command command, ConsoleIo io)
 {
     private const string NoKey = "none";
-    private const string CallIdRows = "~call/";
-    private const string RoomRows = "~room/"; // a key without a name has one, as long as it has call ids
     private const int MaxCandidates = 20;
 
     private readonly Option<FileInfo?> _siloKey = command.AddOption<FileInfo?>(
@@ -114,10 +112,10 @@ internal sealed class LocalRecovery(Command command, ConsoleIo io)
 
         if (parse.Has(_siloIds))
             return parse.GetValue(_siloIds) is [NoKey] ? [] : InheritanceOptions.IdsOf(parse, _siloIds);
-        if (parse.Has(_siloKey) || grains is null || !RowsOf(grains, CallIdRows).Any())
+        if (parse.Has(_siloKey) || grains is null || !RowsOf(grains, ExportedEntry.CallIdPrefix).Any())
             return [];
-        var candidates = RowsOf(grains, RoomRows)
-            .Select(static row => Encoding.UTF8.GetString(row.KeySpan)[RoomRows.Length..])
+        var candidates = RowsOf(grains, ExportedEntry.RoomPrefix)
+            .Select(static row => Encoding.UTF8.GetString(row.KeySpan)[ExportedEntry.RoomPrefix.Length..])
             .Where(static id => ClientId.TryParse(id, out _))
             .Concat(
                 RowsOf(grains, ReportedRows.Clients)

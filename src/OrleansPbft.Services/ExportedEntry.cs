@@ -17,6 +17,12 @@ internal readonly record struct ExportedEntry(string Service, Row Entry)
     /// <summary>Begins the keys of the grains' failed work, which the console reports.</summary>
     public const string FailedWorkPrefix = "~failed/";
 
+    /// <summary>Begins the keys of the grains' call ids, which the console looks for in a backup.</summary>
+    public const string CallIdPrefix = "~call/";
+
+    /// <summary>Begins the keys that count the room of call ids. A key without a name has one, as long as it has such ids.</summary>
+    public const string RoomPrefix = "~room/";
+
     /// <summary>The key of the line that names the silos' keys, so that their call ids can hold after an import.</summary>
     public const string SilosKey = "~silos";
 

@@ -8,8 +8,8 @@ namespace OrleansPbft.GrainStore;
 /// <param name="now">The agreed time.</param>
 internal readonly struct IdempotencyStore(ServiceState state, Instant now)
 {
-    public const string Prefix = "~call/";
-    public const string Rooms = "~room/";
+    public const string Prefix = ExportedEntry.CallIdPrefix;
+    public const string Rooms = ExportedEntry.RoomPrefix;
     public const int HashBytes = 16;
 
     /// <summary>The quota for the call ids of a client that is neither listed nor named.</summary>
