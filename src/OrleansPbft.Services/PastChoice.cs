@@ -28,6 +28,23 @@ internal static class PastChoice
             ? []
             : [.. removals.Where(removal => removal.IsMigrated && consent.KeepsPast(removal.Name) is null)];
 
+    /// <summary>Describes a choice that has another subject than these removals, or contradicts another; null for none.</summary>
+    public static string? FindWrongChoice(this RemovalConsent consent, IEnumerable<string> migrated)
+    {
+        string[] known = [.. migrated.Distinct().Order(StringComparer.Ordinal)];
+        foreach (var name in ChoicesIn(consent).Select(FindRemoval).Order(StringComparer.Ordinal))
+        {
+            if (!known.Contains(name))
+                return known is []
+                    ? $"No past can be chosen for {name}. That needs a migrated value, and FormatVersion 3. {Manual}"
+                    : $"{name} is no migrated value. These are: {string.Join(", ", known)}.";
+            if (consent.Names.Contains(Keep + name) && consent.Names.Contains(Hide + name))
+                return $"The past of {name} cannot be both kept and hidden.";
+        }
+
+        return null;
+    }
+
     /// <summary>Checks the choices among some consents, and returns them by name.</summary>
     /// <param name="earlier">The removals of earlier migrations, whose choices can be changed.</param>
     /// <param name="remedy">The sentence that says how to choose.</param>
@@ -35,26 +52,14 @@ internal static class PastChoice
     public static string[] Resolve(RemovalConsent given, Removal[] removals, IEnumerable<string> earlier, string remedy)
     {
         var migrated = removals.Where(static one => one.IsMigrated).Select(static one => one.Name).ToArray();
-        string[] known = [.. migrated.Union(earlier).Order(StringComparer.Ordinal)];
-        string[] choices = [.. given.Names.Where(static name => name != HideOthers && IsChoice(name))];
-        foreach (var name in choices.Select(FindRemoval).Order(StringComparer.Ordinal))
-        {
-            if (!known.Contains(name))
-                throw new InvalidDataException(
-                    known is []
-                        ? $"No past can be chosen for {name}. That needs a migrated value, and FormatVersion 3. {Manual}"
-                        : $"{name} is no migrated value. These are: {string.Join(", ", known)}."
-                );
-            if (choices.Contains(Keep + name) && choices.Contains(Hide + name))
-                throw new InvalidDataException($"The past of {name} cannot be both kept and hidden.");
-        }
-
+        if (given.FindWrongChoice(migrated.Union(earlier)) is { } wrong)
+            throw new InvalidDataException(wrong);
         if (given.FindUnchosen(removals) is [_, ..] open)
             throw new InvalidDataException(
                 $"Choose whether the past of these migrated values stays readable in histories and the ledger:{string.Concat(open.Select(static removal => $"\n  * {removal}"))}\n{remedy} {Manual}"
             );
         var others = migrated.Where(name => given.KeepsPast(name) is null).Select(static name => Hide + name);
-        return [.. choices.Concat(others).Order(StringComparer.Ordinal)];
+        return [.. ChoicesIn(given).Concat(others).Order(StringComparer.Ordinal)];
     }
 
     /// <summary>Says what becomes of the past of each migrated value.</summary>
@@ -64,6 +69,9 @@ internal static class PastChoice
         let isKept = new RemovalConsent(choices).KeepsPast(name) ?? earlier[name]
         let verb = earlier.GetValueOrDefault(name, true) == isKept ? "stays" : "becomes"
         select $"The past of {name} {verb} {(isKept ? "readable" : "hidden")}.";
+
+    private static IEnumerable<string> ChoicesIn(RemovalConsent consent) =>
+        consent.Names.Where(static name => name != HideOthers && IsChoice(name));
 
     private static string? FindRemoval(string consent) =>
         consent.StartsWith(Keep, StringComparison.Ordinal) ? consent[Keep.Length..]

@@ -103,6 +103,31 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
     }
 
     [Fact]
+    public async Task A_local_cluster_refuses_a_missing_or_misspelt_choice_about_a_past()
+    {
+        const string Allow = $"--Pbft:AllowRemovals={Removal}";
+        await using (var killed = await StartAsync(builds.First))
+            Assert.Equal(100, await PutAsync(killed, 100));
+
+        Assert.Contains($"add keep-past:{Removal} or hide-past:{Removal}", await RefusalAsync(builds.Migrated, Allow));
+        await using (
+            var kept = await SiloProcess.StartAsync([.. Settings, $"{Allow},keep-past:{Removal}"], [], builds.Migrated)
+        )
+            Assert.Equal(101, await PutAsync(kept, 1));
+
+        Assert.Contains(
+            $"{Removal}s is no migrated value. These are: {Removal}.",
+            await RefusalAsync(builds.Migrated, $"{Allow},hide-past:{Removal}s")
+        );
+        await using var hidden = await SiloProcess.StartAsync(
+            [.. Settings, $"{Allow},hide-past:{Removal}"],
+            [],
+            builds.Migrated
+        );
+        Assert.Equal(102, await PutAsync(hidden, 1));
+    }
+
+    [Fact]
     public async Task Members_see_and_approve_a_removal()
     {
         await using var federation = await Federation.CreateAsync(
@@ -183,10 +208,10 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
     /// <summary>
     /// Starts a program that must end at once and leave every byte of the data as it was. Returns its message.
     /// </summary>
-    private async Task<string> RefusalAsync(string program)
+    private async Task<string> RefusalAsync(string program, params string[] settings)
     {
         var before = DigestData();
-        await using var silo = ProgramProcess.Start(program, ["--Urls=http://127.0.0.1:0", .. Settings]);
+        await using var silo = ProgramProcess.Start(program, ["--Urls=http://127.0.0.1:0", .. Settings, .. settings]);
         Assert.Equal(1, await silo.ExitAsync());
         Assert.Equal(before, DigestData());
         return silo.Errors;
@@ -273,6 +298,9 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
         /// <summary>Has retired the stored property, and counts in another.</summary>
         public string Retired { get; private set; } = "";
 
+        /// <summary>Like <see cref="Retired"/>, with a migration that reads the retired property.</summary>
+        public string Migrated { get; private set; } = "";
+
         public async ValueTask InitializeAsync()
         {
             First = await SiloBuild.BuildAsync(_folder, "first", Source, version: "1.0.0");
@@ -289,16 +317,22 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
                     .Replace("+= cents", "+= cents - 1", StringComparison.Ordinal),
                 version: "1.0.0"
             );
-            Retired = await SiloBuild.BuildAsync(
+            var retired = Source
+                .Replace("Cents", "Balance", StringComparison.Ordinal)
+                .Replace(
+                    "public sealed class PurseState",
+                    "[Retired(\"Cents\")] public sealed class PurseState",
+                    StringComparison.Ordinal
+                );
+            Retired = await SiloBuild.BuildAsync(_folder, "retired", retired, version: "1.0.0");
+            Migrated = await SiloBuild.BuildAsync(
                 _folder,
-                "retired",
-                Source
-                    .Replace("Cents", "Balance", StringComparison.Ordinal)
-                    .Replace(
-                        "public sealed class PurseState",
-                        "[Retired(\"Cents\")] public sealed class PurseState",
-                        StringComparison.Ordinal
-                    ),
+                "migrated",
+                retired.Replace(
+                    "public Task<long> Put",
+                    """[Migration(1)] public void Move([FromField("Cents", State = "state")] long cents) => State.Balance = cents; public Task<long> Put""",
+                    StringComparison.Ordinal
+                ),
                 version: "1.0.0"
             );
             Renamed = await SiloBuild.BuildAsync(

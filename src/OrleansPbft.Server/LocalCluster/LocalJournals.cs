@@ -49,11 +49,28 @@ internal sealed class LocalJournals(
             .Select(replica => Access(replica, () => _directories[replica].Program))
             .FirstOrDefault(recorded => recorded != identity.ToString());
         var batches = new JournaledBatches();
-        foreach (var replica in previous is null && limits.IsCurrent ? [] : present)
+        // The classes name most migrated values, so only another choice makes the start read the state.
+        string[] migrated = Consent.FindWrongChoice([]) is null ? [] : FindMigrated(cluster, program);
+        var doubt = Consent.FindWrongChoice(migrated);
+        foreach (var replica in previous is null && limits.IsCurrent && doubt is null ? [] : present)
             Access(replica, () => batches.Add(_directories[replica].ReadRecords()));
         limits.RequireVersionOf(batches.Highest);
+        if (doubt is not null && present is not [])
+            doubt = PreviewStored(cluster, program, limits, batches) is { } found
+                ? Consent.FindWrongChoice(migrated.Concat(MigratedIn(found)))
+                : doubt;
+        if (doubt is not null)
+            throw new JournalMismatchException($"Pbft:AllowRemovals is wrong, so nothing was changed. {doubt}");
         if (previous is not null)
-            RequireNoLosses(identity.DescribeChangeFrom(previous), FindLosses(cluster, program, limits, batches));
+            RequireNoLosses(
+                identity.DescribeChangeFrom(previous),
+                PreviewStored(cluster, program, limits, batches) is { } preview
+                    ? ReasonsToRefuse(preview)
+                    :
+                    [
+                        "No replica has an undamaged state to check. The previous build can repair them from each other.",
+                    ]
+            );
 
         var recovered = present.ToDictionary(static replica => replica, Open);
         var lost = cluster.Hosted.Except(present).Where(replica => !IsNew(replica)).ToArray();
@@ -100,6 +117,16 @@ internal sealed class LocalJournals(
             directory.Program = identity.ToString();
     }
 
+    private static IEnumerable<string> MigratedIn(UpgradePreview preview) =>
+        preview.Removals.Where(static one => one.IsMigrated).Select(static one => one.Name).Concat(preview.Pasts.Keys);
+
+    /// <summary>Lists the removals of the values that this build's migrations read, whatever is stored.</summary>
+    private string[] FindMigrated(EpochContext cluster, ApplicationProgram program)
+    {
+        var empty = new ReplicatedState(cluster.Options, cluster.Id, services.Create(cluster));
+        return [.. MigratedIn(program.Preview(empty.TakeSnapshot()))];
+    }
+
     /// <param name="difference">How this build differs from the previous build.</param>
     private void RequireNoLosses(string difference, IReadOnlyList<string> losses)
     {
@@ -118,7 +145,8 @@ internal sealed class LocalJournals(
     /// <summary>
     /// Replays the journals in memory, from the newest stored state that is intact, and has this build read the result.
     /// </summary>
-    private IReadOnlyList<string> FindLosses(
+    /// <returns>Null if no replica has such a state.</returns>
+    private UpgradePreview? PreviewStored(
         EpochContext cluster,
         ApplicationProgram program,
         LimitHistory limits,
@@ -131,13 +159,13 @@ internal sealed class LocalJournals(
             )
         )
         {
-            if (ReadStored(replica, Check) is { } losses)
-                return losses;
+            if (ReadStored(replica, Check) is { } preview)
+                return preview;
         }
 
-        return ["No replica has an undamaged state to check. The previous build can repair them from each other."];
+        return null;
 
-        IReadOnlyList<string>? Check(StateSnapshot? stored)
+        UpgradePreview? Check(StateSnapshot? stored)
         {
             var state = new ReplicatedState(
                 cluster.Options,
@@ -152,9 +180,9 @@ internal sealed class LocalJournals(
             try
             {
                 if (stored is not null && !state.Restore(stored))
-                    return [ApplicationProgram.CannotRestore];
+                    return new([ApplicationProgram.CannotRestore], [], []);
                 var last = batches.ApplyTo(state);
-                return last.Sequence >= batches.Stable ? ReasonsToRefuse(program.Preview(last)) : null;
+                return last.Sequence >= batches.Stable ? program.Preview(last) : null;
             }
             catch (DamagedStateException)
             {
@@ -167,14 +195,12 @@ internal sealed class LocalJournals(
     private string[] ReasonsToRefuse(UpgradePreview preview) =>
         [
             .. preview.Losses,
-            .. RemovalConsent
-                .Parse(options.Value.AllowRemovals)
+            .. Consent
                 .FindMissing(preview.Removals.Where(static removal => removal.TouchesData))
                 .Select(static removal =>
                     $"{removal} To allow that, add {removal.Name} to Pbft:AllowRemovals. {Removal.Manual}"
                 ),
-            .. RemovalConsent
-                .Parse(options.Value.AllowRemovals)
+            .. Consent
                 .FindUnchosen(preview.Removals.Where(static removal => removal.TouchesData))
                 .Select(static removal =>
                     $"A migration reads {removal.Name}. Choose whether its past stays readable in histories and the ledger: "
@@ -225,6 +251,8 @@ internal sealed class LocalJournals(
                 + $"{size.Replicas} replicas can lose their journals at a time. {copies}Put their folders back. {HowToStartEmpty}"
         );
     }
+
+    private RemovalConsent Consent => RemovalConsent.Parse(options.Value.AllowRemovals);
 
     private string HowToStartEmpty => LocalStorage.HowToStartEmpty(options.Value.JournalDirectory);
 

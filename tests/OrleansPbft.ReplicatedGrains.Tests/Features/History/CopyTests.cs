@@ -145,6 +145,23 @@ public sealed class CopyTests
     }
 
     [Fact]
+    public void A_removal_of_format_1_hides_no_call_of_the_current_epoch()
+    {
+        Start<FullChart>(format: 1);
+        var call = Call("a", nameof(IChart.Note), Secret);
+        var start = _grains.State.LastExecuted;
+        Upgrade<BareChart>();
+        var later = Call("a", nameof(IChart.Note), "well");
+
+        _grains.Service.Options = _grains.Service.Options with { Start = new(start, default) };
+
+        Assert.DoesNotContain(Secret, History);
+        Assert.All([Doctor, ExecutedGrains.Authority], reader =>
+            Assert.Equal((false, true), (_grains.IsInLedgerFor(reader, call), _grains.IsInLedgerFor(reader, later)))
+        );
+    }
+
+    [Fact]
     public void A_type_that_format_1_has_removed_has_no_calls_in_the_ledger()
     {
         Start<NamedChart>(format: 1);
