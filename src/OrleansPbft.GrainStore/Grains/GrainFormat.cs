@@ -51,6 +51,9 @@ internal readonly record struct GrainFormat(int Version)
     /// <summary>An import carries failed work.</summary>
     public bool ImportsFailedWork => IsFrom(3);
 
+    /// <summary>A failed item is not retried after the removal of its publisher's type, which deletes the marks of erasures.</summary>
+    public bool RefusesRemovedPublishers => IsFrom(3);
+
     /// <summary>An import carries call ids, and those of the old silos hold at the new ones.</summary>
     public bool MovesCallIds => IsFrom(3);
 

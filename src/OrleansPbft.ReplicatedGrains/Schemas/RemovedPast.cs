@@ -76,6 +76,9 @@ internal sealed class RemovedPast
             select removal,
         ];
 
+    /// <summary>True if an earlier type of this name was removed after a batch.</summary>
+    public bool WasTypeRemovedAfter(long time, long sequence) => _ofType?.IsAfter(time, sequence) == true;
+
     /// <summary>True if a member that was stored under this key had this name in JSON when it was removed.</summary>
     public bool WasNamed(string key, string name) =>
         Array.Exists(_values, value => !value.IsState && value.Key == key && value.Json == name);

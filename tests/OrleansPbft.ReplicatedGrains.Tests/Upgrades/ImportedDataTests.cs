@@ -1,4 +1,5 @@
 using Microsoft.AspNetCore.Authorization;
+using Orleans.Streams;
 using OrleansPbft.Core;
 using OrleansPbft.Server;
 using OrleansPbft.Services;
@@ -23,6 +24,14 @@ public sealed class ImportedDataTests : IDisposable
     public interface ILimitCard : IReplicatedGrain, IGrainWithStringKey
     {
         Task<long> Spend(long cents);
+    }
+
+    [Alias("TownCrier")]
+    public interface ITownCrier : IReplicatedGrain, IGrainWithStringKey
+    {
+        Task Cry();
+
+        Task Forget();
     }
 
     private ILimitCard Card => _tester.GetGrain<ILimitCard>("a");
@@ -123,6 +132,37 @@ public sealed class ImportedDataTests : IDisposable
         await Purse(closed).Close();
 
         Assert.Contains(refusal, Assert.Throws<PbftOperationException>(() => _tester.RetryFailedWork()).Message);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task An_erased_item_stays_refused_if_its_publishers_type_is_removed_and_returns(bool isByImport)
+    {
+        const string Refusal = "publisher was removed";
+        Type[] all = [.. Grains, typeof(TownCrier)];
+        _tester = new(all);
+        var crier = _tester.GetGrain<ITownCrier>("a");
+        await FailAsync(_ => crier.Cry());
+        await crier.Forget();
+        var lines = _tester.ExportRows();
+
+        _tester = new(Grains);
+        if (isByImport)
+            Import(lines, prepare: static import => import.AllowsRemovals = true);
+        else
+            _tester.Import(lines, "*");
+        _tester.RunScheduledWork();
+        Assert.Contains(Refusal, Assert.Throws<PbftOperationException>(() => _tester.RetryFailedWork()).Message);
+        Import(_tester.ExportRows());
+        Assert.Contains(_report, static line => line.StartsWith("Nobody can retry 1 ", StringComparison.Ordinal));
+        (lines, _tester) = (_tester.ExportRows(), new ReplicatedGrainTester(all));
+        _tester.Import(lines);
+
+        Assert.Contains(Refusal, Assert.Throws<PbftOperationException>(() => _tester.RetryFailedWork()).Message);
+        Assert.Equal(1, _tester.DiscardFailedWork());
+        await FailAsync(_ => _tester.GetGrain<ITownCrier>("a").Cry());
+        Assert.Equal(1, _tester.RetryFailedWork());
     }
 
     [Fact]
@@ -227,6 +267,18 @@ public sealed class ImportedDataTests : IDisposable
         (var state, _report) = import.Run(_file, allowsDefaults: true);
         _tester = new(Grains);
         _tester.Import(ImportTests.Export(state));
+    }
+
+    [AllowAnonymous, KeepHistory, AllowRead(GrainData.History | GrainData.State), AllowSubscribers(typeof(IKeptPurse))]
+    public sealed class TownCrier : ReplicatedGrain, ITownCrier
+    {
+        public Task Cry() => this.GetStreamProvider("any").GetStream<string>("implicit", "bob").OnNextAsync("7");
+
+        public Task Forget()
+        {
+            EraseHistory();
+            return Task.CompletedTask;
+        }
     }
 
     public sealed class CardState

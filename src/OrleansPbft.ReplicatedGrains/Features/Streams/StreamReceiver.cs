@@ -50,9 +50,21 @@ internal sealed class StreamReceiver(StreamItem item)
     public string? FindObstacleToRetry(GrainTransaction transaction) =>
         item.Published < new ErasureMark(transaction.State, GrainPath.Parse(item.Sender!)!.Value).Position
             ? "The item's publisher has erased its history since."
+        : HasLostPublisher(transaction) ? "The type of the item's publisher was removed since."
         : !item.IsImplicit && new Subscriptions(transaction.State).Find(StreamPath.Parse(item.Name), item.Path) is null
             ? $"{item.Path} no longer subscribes to the item's stream."
         : null;
+
+    /// <summary>True if the publisher's type was removed, so that nothing tells whether the publisher has erased the item.</summary>
+    public bool HasLostPublisher(GrainTransaction transaction) =>
+        transaction.Format.RefusesRemovedPublishers
+        && (
+            transaction.Classes.Find(GrainPath.Parse(item.Sender!)!.Value.Name) is not { } publisher
+            || new RemovedPast(transaction.State, publisher).WasTypeRemovedAfter(
+                item.WaitingSince ?? item.Due,
+                item.Published.Sequence.Value
+            )
+        );
 
     /// <summary>Finds the <see cref="IAsyncObserver{T}"/> of the subscriber that gets the item; null if there is none.</summary>
     public Type? FindObserver(GrainTransaction transaction, GrainClass subscriber) =>

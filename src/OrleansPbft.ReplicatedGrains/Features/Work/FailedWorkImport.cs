@@ -35,6 +35,8 @@ internal sealed class FailedWorkImport(GrainImport import)
         {
             _published.Add(item.Published);
             _publishers[GrainMetadata.KeyOf(sender)] = sender;
+            if (import.Classes.Find(sender.Name) is null)
+                new RemovalTimes(import.State).AddImported(sender.Name); // in case a later type takes its name
         }
 
         if (work is OneWayCall { Caller: { Relay: null, Client: var caller } })

@@ -82,7 +82,11 @@ internal sealed class WorkFeature : CheckedFeature
         new FailedWorkStore(check.State)
             .All.Where(failed =>
                 failed.Missed == 0
-                && (check.GoneTypes.Contains(failed.Work.Grain) || failed.Work.FindLoss(check) is not null)
+                && (
+                    check.GoneTypes.Contains(failed.Work.Grain)
+                    || failed.Work.FindLoss(check) is not null
+                    || (failed.Work is StreamItem item && new StreamReceiver(item).HasLostPublisher(check.Transaction))
+                )
             )
             .CountBy(static failed => failed.Method)
             .Select(static method =>
