@@ -25,13 +25,15 @@ internal sealed class LedgerReaders(
         GrainCall call;
         (string Type, string? Key) subject;
         string[] keys;
+        ReadOnlyMemory<byte>? value;
         try
         {
             var signed = SignedCall.TryParse(recorded.Operation.Span);
             isOwn |= signed?.Signer == reader;
             call = signed?.Call ?? GrainCall.Decode(recorded.Operation.Span);
             subject = SubjectOf(call);
-            keys = subject.Key is { } one ? [one] : KeysInPage(call, recorded.Result, isSigned: signed is not null);
+            value = FindValue(recorded.Result, isSigned: signed is not null);
+            keys = subject.Key is { } one ? [one] : KeysInPage(call, value);
         }
         catch (Exception malformed)
             when (malformed is OperationRejectedException or JsonException or InvalidOperationException)
@@ -43,7 +45,7 @@ internal sealed class LedgerReaders(
         EventPosition position = new(recorded.Sequence, recorded.Position, int.MaxValue);
         var (type, key) = subject;
         if (
-            IsRemoved(type, recorded, isOwn)
+            IsRemoved(type, recorded, isOwn, hasSucceeded: value is not null)
             || Array.Exists(keys, shown => position < FindErasure(new(type, shown)))
             || IsOfFeed(call)
         )
@@ -64,15 +66,18 @@ internal sealed class LedgerReaders(
     private static bool IsPageOfStates(GrainCall call) =>
         call is { Grain: "", Call: nameof(GrainCall.ListStates) or nameof(GrainCall.FindStates), Args: [_, ..] };
 
+    /// <summary>Finds what a call has returned; null if it has failed, which a signed call records as its outcome.</summary>
+    private static ReadOnlyMemory<byte>? FindValue(OperationResult result, bool isSigned) =>
+        result.Status == ExecutionStatus.Done
+        && (isSigned ? SignedOutcome.Read(result.Data).Result : result) is { Status: ExecutionStatus.Done } returned
+            ? returned.Data
+            : default(ReadOnlyMemory<byte>?);
+
     /// <summary>Lists the grains whose states a read has returned; none for other calls.</summary>
-    private static string[] KeysInPage(GrainCall call, OperationResult result, bool isSigned)
-    {
-        if (!IsPageOfStates(call) || result.Status != ExecutionStatus.Done)
-            return [];
-        return (isSigned ? SignedOutcome.Read(result.Data).Result : result) is { Status: ExecutionStatus.Done } page
-            ? [.. ServiceJson.Decode<StatePage>(page.Data.Span).Grains.Select(static grain => grain.Key)]
+    private static string[] KeysInPage(GrainCall call, ReadOnlyMemory<byte>? value) =>
+        IsPageOfStates(call) && value is { } page
+            ? [.. ServiceJson.Decode<StatePage>(page.Span).Grains.Select(static grain => grain.Key)]
             : [];
-    }
 
     /// <summary>Finds the grain whose data a call has. The key is null for a read of several grains, or of an unknown type.</summary>
     private (string Type, string? Key) SubjectOf(GrainCall call)
@@ -97,11 +102,11 @@ internal sealed class LedgerReaders(
     }
 
     /// <summary>True if a call may have data that an upgrade has removed since, and whose past is hidden.</summary>
-    private bool IsRemoved(string type, RecordedCall recorded, bool isOwn)
+    private bool IsRemoved(string type, RecordedCall recorded, bool isOwn, bool hasSucceeded)
     {
         var (time, sequence) = (recorded.Time.Microseconds, recorded.Sequence.Value);
         if (classes.Find(type) is not { } grain)
-            return (type is [not '~', ..] && recorded.Result.Status == ExecutionStatus.Done) // so the type has existed
+            return (type is [not '~', ..] && hasSucceeded) // so the type has existed
                 || new RemovalTimes(state).Of(type).Any(removal => removal.IsAfter(time, sequence));
 
         // A local cluster has no epochs that bound a removal without a time. Its callers must still get new receipts.
