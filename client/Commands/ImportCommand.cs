@@ -39,7 +39,7 @@ internal static class ImportCommand
         var oldSilos = command.AddOption<string[]>(
             "--silo-id",
             "ids",
-            "Keys of old silos that the lines do not name. Their call ids then hold at the new silos. Ids with commas."
+            "Keys of old silos that the lines do not name. Their call ids then hold at the new silos. Ids with commas, or 'none'."
         );
         var clients = KeysCommand.AddClients(command, "--client");
         var founding = new FoundingOptions(command);
@@ -66,7 +66,7 @@ internal static class ImportCommand
                     static one => $"{one.ToClient().Key.ClientId}",
                     static one => one.Name
                 ),
-                OldSilos = InheritanceOptions.IdsOf(parse, oldSilos),
+                OldSilos = InheritanceOptions.SiloIdsOf(parse, oldSilos),
                 Inheritance = inheritance.Read(parse),
             };
             var result = await silo.RunAsync(parse.GetRequiredValue(build), task, context.Io, cancelled);

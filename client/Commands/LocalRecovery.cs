@@ -14,7 +14,6 @@ namespace OrleansPbft.ClientConsole.Commands;
 /// <summary>The options and the steps with which 'cluster recover' restores a local cluster.</summary>
 internal sealed class LocalRecovery(Command command, ConsoleIo io)
 {
-    private const string NoKey = "none";
     private const int MaxCandidates = 20;
 
     private readonly Option<FileInfo?> _siloKey = command.AddOption<FileInfo?>(
@@ -25,7 +24,7 @@ internal sealed class LocalRecovery(Command command, ConsoleIo io)
     private readonly Option<string[]> _siloIds = command.AddOption<string[]>(
         "--silo-id",
         "ids",
-        $"For a local cluster whose backup does not name its silo's key: that key's id, or '{NoKey}'."
+        "For a local cluster whose backup does not name its silo's key: that key's id, or 'none'."
     );
     private readonly Option<bool> _newSettings = command.AddFlag(
         "--new-settings",
@@ -110,8 +109,8 @@ internal sealed class LocalRecovery(Command command, ConsoleIo io)
                 : throw new UsageException($"The silo had the key {recorded.SiloKeys[0]}, not {key.ClientId}.");
         }
 
-        if (parse.Has(_siloIds))
-            return parse.GetValue(_siloIds) is [NoKey] ? [] : InheritanceOptions.IdsOf(parse, _siloIds);
+        if (InheritanceOptions.SiloIdsOf(parse, _siloIds) is { } named)
+            return named;
         if (parse.Has(_siloKey) || grains is null || !RowsOf(grains, ExportedEntry.CallIdPrefix).Any())
             return [];
         var candidates = RowsOf(grains, ExportedEntry.RoomPrefix)
@@ -124,7 +123,7 @@ internal sealed class LocalRecovery(Command command, ConsoleIo io)
             );
         throw new UsageException(
             "This backup has call ids, but is too old to name the key with which its silo signed. Without that, a retry through HTTP or Orleans would run twice. "
-                + $"Give the old keys/client.pem with --silo-key, or its id with --silo-id, or '--silo-id {NoKey}' if no such call had an id. "
+                + "Give the old keys/client.pem with --silo-key, or its id with --silo-id, or '--silo-id none' if no such call had an id. "
                 + $"The keys without a name, and then the named ones, begin with: {string.Join(", ", candidates.Take(MaxCandidates))}"
         );
     }

@@ -38,6 +38,12 @@ internal sealed class InheritanceOptions(Command command)
                 .Select(static id => $"{id}"),
         ];
 
+    /// <summary>Reads an option that names the keys of old silos, or says that there are none; null if it is not given.</summary>
+    public static string[]? SiloIdsOf(ParseResult parse, Option<string[]> option) =>
+        !parse.Has(option) ? null
+        : parse.GetValue(option) is ["none"] ? []
+        : IdsOf(parse, option);
+
     /// <summary>Saves the keys in a file of the folder, if there are any, and returns a summary.</summary>
     public static List<string> Report(EarlierKey[] keys, DirectoryInfo folder) =>
         keys is [] ? [] : RecoverCommand.SaveList(folder, FileName, writer =>

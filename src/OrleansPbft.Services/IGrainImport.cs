@@ -18,6 +18,9 @@ internal interface IGrainImport
     /// <summary>The keys of the old cluster's silos that its lines may not name, each with its member if that is known.</summary>
     Dictionary<ClientId, string?> OldSilos { get; }
 
+    /// <summary>True if the lines have call ids, and no key of an old silo is known. Valid after the checks have ended.</summary>
+    bool LacksOldSilos { get; }
+
     /// <summary>The keys of the founders' silos, each with its member.</summary>
     IReadOnlyDictionary<ClientId, string> NewSilos { set; }
 

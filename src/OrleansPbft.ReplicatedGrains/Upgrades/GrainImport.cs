@@ -72,6 +72,9 @@ internal sealed class GrainImport(
     public Dictionary<ClientId, string?> OldSilos { get; } = [];
 
     /// <inheritdoc/>
+    public bool LacksOldSilos { get; set; }
+
+    /// <inheritdoc/>
     public IReadOnlyDictionary<ClientId, string> NewSilos { get; set; } = new Dictionary<ClientId, string>();
 
     /// <summary>The imported roles that do not count, because the domain of their holder lacks them.</summary>

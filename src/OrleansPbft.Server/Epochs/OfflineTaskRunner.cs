@@ -82,7 +82,7 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
             AllowsRemovals = task.AllowsRemovals,
             PastChoices = task.PastChoices ?? [],
             NewSilos = (task.NewSilos ?? []).ToDictionary(static silo => IdOf(silo.Key), static silo => silo.Value),
-            OldSilos = Array.ConvertAll(task.OldSilos ?? [], IdOf),
+            OldSilos = task.OldSilos?.Select(IdOf).ToArray(),
             Inheritance = task.Inheritance ?? KeyInheritance.Default,
         };
         var (state, report) = import.Run(task.Import!, task.AllowsDefaults);

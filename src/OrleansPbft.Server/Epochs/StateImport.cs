@@ -41,8 +41,11 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
     /// <inheritdoc cref="IGrainImport.NewSilos"/>
     public IReadOnlyDictionary<ClientId, string> NewSilos { get; set; } = new Dictionary<ClientId, string>();
 
-    /// <summary>The keys of old silos that the founders have named. Their call ids hold at all new silos.</summary>
-    public ClientId[] OldSilos { get; set; } = [];
+    /// <summary>
+    /// The keys of old silos that the founders have named. Their call ids hold at all new silos. Null if the founders have
+    /// not said whether there are any.
+    /// </summary>
+    public ClientId[]? OldSilos { get; set; } = [];
 
     public KeyInheritance Inheritance { get; set; } = KeyInheritance.Default;
 
@@ -76,7 +79,7 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
 
         _grains?.SkipsRemovedTypes = AllowsRemovals;
         _grains?.NewSilos = NewSilos;
-        foreach (var key in OldSilos)
+        foreach (var key in OldSilos ?? [])
             _grains?.OldSilos[key] = null;
         using var culture = CommonCulture.Enter();
         var lines = 0L;
@@ -116,6 +119,11 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
             "Name each with --keep-past or --hide-past."
         );
         var notes = _grains?.EndChecking() ?? [];
+        if (OldSilos is null && _grains is { LacksOldSilos: true })
+            throw new InvalidDataException(
+                "The lines have call ids, but name no key of an old silo, so a retry through HTTP or Orleans would run twice. "
+                    + "Name those keys with --silo-id, or pass '--silo-id none' if no such call had an id. See 'pbft docs import call-ids'."
+            );
         var inheritance = InheritKeys();
         var (saved, options) = (Save(), empty.Options);
         if (saved.Header.Bytes >= options.MaxStateBytes)

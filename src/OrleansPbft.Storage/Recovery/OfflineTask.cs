@@ -47,7 +47,7 @@ internal sealed record OfflineTask(RecoverySources Sources, bool IsRecovery)
     /// <summary>For an import, the member of each founder's silo, by the id of its client key.</summary>
     public Dictionary<string, string>? NewSilos { get; init; }
 
-    /// <summary>The ids of the old silos' keys that the founders of an import have named.</summary>
+    /// <summary>The ids of the old silos' keys that the founders of an import have named; null without that option.</summary>
     public string[]? OldSilos { get; init; }
 
     /// <summary>The domain of the imported names that show none.</summary>

@@ -177,7 +177,7 @@ public sealed class ImportedDataTests : IDisposable
         Assert.Equal(400, await Card.WithCallId("paid").Spend(100));
         await Assert.ThrowsAsync<InvalidOperationException>(() => Card.WithCallId("declined").Spend(450));
         Assert.Equal(1400, await Card.Spend(0));
-        Assert.Contains(_report, static line => line.Contains("--silo-id", StringComparison.Ordinal));
+        Assert.Contains("It carries 2 call ids.", _report);
         _tester.Time += TimeSpan.FromDays(2);
         await Card.Spend(0);
         Assert.DoesNotMatch("~(call|expiry|room)/", _tester.ExportRows());
@@ -218,6 +218,10 @@ public sealed class ImportedDataTests : IDisposable
                 + $$$"""{"service":"Clients/1","key":"{{{old}}}","json":{"client":"{{{old}}}","name":"alice","mayChange":true,"by":""}}"""
         );
         Assert.Equal((400, 300), (await SpendAsAsync(Alice), await SpendAsAsync(Bob)));
+        var unasked = Assert.Throws<InvalidDataException>(() =>
+            Import(lines, prepare: import => import.OldSilos = null)
+        );
+        Assert.Contains("'--silo-id none'", unasked.Message, StringComparison.Ordinal);
         Import(lines, prepare: import => import.OldSilos = [old]);
         Assert.Equal((400, 400), (await SpendAsAsync(Alice), await SpendAsAsync(Bob)));
     }

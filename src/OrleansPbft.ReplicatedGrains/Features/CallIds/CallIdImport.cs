@@ -51,10 +51,7 @@ internal sealed class CallIdImport(GrainImport import)
             .ThenByDescending(static silo => silo.Until)
             .DistinctBy(static silo => silo.Key)
             .ToArray();
-        if (old is [])
-            import.Notes.Add(
-                "The lines name no key of an old silo. If calls with ids came over HTTP or through Orleans, name those keys with --silo-id, or a retry runs again. See 'pbft docs import call-ids'."
-            );
+        import.LacksOldSilos = old is [];
         var founders = import
             .NewSilos.Select(static silo => new SiloKey(silo.Key, silo.Value))
             .OrderBy(static silo => silo.Key);
