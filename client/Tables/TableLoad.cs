@@ -135,7 +135,7 @@ internal sealed record TableLoad(string Grain, string Method, string File, Table
         ]);
     }
 
-    private async Task<CommandOutput> SendAsync(
+    private static async Task<CommandOutput> SendAsync(
         CallTable table,
         LoadProgress progress,
         RowSender sender,

@@ -3,7 +3,6 @@ using System.Diagnostics;
 using OrleansPbft.Admin;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
-using OrleansPbft.Storage;
 
 namespace OrleansPbft.Node;
 

@@ -128,9 +128,9 @@ internal sealed class LocalJournals(
     }
 
     /// <param name="difference">How this build differs from the previous build.</param>
-    private void RequireNoLosses(string difference, IReadOnlyList<string> losses)
+    private void RequireNoLosses(string difference, string[] losses)
     {
-        if (losses.Count > 0)
+        if (losses.Length > 0)
         {
             throw new JournalMismatchException(
                 $"The data in {options.Value.JournalDirectory} was written by other code: {difference}. Nothing was changed, and all data is still there. "

@@ -1,7 +1,5 @@
-using OrleansPbft.Core;
 using OrleansPbft.Node;
 using OrleansPbft.Security;
-using OrleansPbft.Services;
 using OrleansPbft.Storage;
 
 namespace OrleansPbft.Server;

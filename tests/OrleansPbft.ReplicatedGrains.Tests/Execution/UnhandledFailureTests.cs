@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Diagnostics.Tracing;
 using Microsoft.AspNetCore.Authorization;
 using Orleans.Concurrency;
@@ -180,6 +181,7 @@ public sealed class UnhandledFailureTests
 
         private IAsyncStream<string> Stream => this.GetStreamProvider("any").GetStream<string>("careless", Key);
 
+        [SuppressMessage("Reliability", "CA2012", Justification = "Discarding the task is the mistake under test.")]
         public Task Pay(string style)
         {
             _payments++;

@@ -6,7 +6,6 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.Connections.Security;
 using OrleansPbft.Gateway;
-using OrleansPbft.Server.Tests.Support;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Server.Tests;
