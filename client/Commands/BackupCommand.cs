@@ -97,6 +97,8 @@ internal static class BackupCommand
     /// </summary>
     internal static async Task<T> WriteNewAsync<T>(FileInfo file, Func<string, Task<T>> write)
     {
+        if (file.ToString() == "-")
+            throw new UsageException("--out takes a new file, and cannot write to standard output.");
         if (Path.Exists(file.FullName))
             throw new IOException($"{file} exists already. Nothing is overwritten.");
         var unfinished = $"{file.FullName}.{Guid.NewGuid():N}.new";

@@ -39,7 +39,9 @@ internal static class OutcomeCommand
                     GrainCall.GetOutcome(call, caller, onBehalf),
                     cancelled
                 );
-            return Show(outcome);
+            return outcome.Status == CallIdStatus.NotRecorded && caller is null && parse.GetValue(isOperator)
+                ? Show(outcome).WithLine("To search all callers, use 'Find a call' in the dashboard.")
+                : Show(outcome);
         });
     }
 

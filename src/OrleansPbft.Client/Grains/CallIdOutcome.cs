@@ -48,7 +48,7 @@ public sealed record CallIdOutcome
             CallIdStatus.Failed => $"The call with the id {Id} has failed, and has changed nothing. {Reason}".TrimEnd(),
             _ => string.Create(
                 CultureInfo.InvariantCulture,
-                $"No outcome is recorded under the id {Id} for this caller, which is the asker unless the question names a client. The call may still run. It may also have run long ago, because ids are kept for {(RetentionSeconds < 7200 ? $"{RetentionSeconds} s" : $"{RetentionSeconds / 3600} hours")}, and not through an import."
+                $"No outcome is recorded under the id {Id} for this caller, which is the asker unless the question names a client. The call may still run. It may also have run long ago, because ids are kept for {(RetentionSeconds < 7200 ? $"{RetentionSeconds} s" : $"{RetentionSeconds / 3600} hours")}."
             ),
         };
 }

@@ -51,6 +51,11 @@ export function time(moment) {
   return !clock ? '–' : local(new Date()).startsWith(day) ? clock : `${day} ${clock}`;
 }
 
+/** A time as the replicas read it, in UTC; null if it is not valid. */
+export function iso(moment) {
+  return new Date(moment).toJSON();
+}
+
 /** Joins items in words: 0, 1 and 2. */
 export function list(items) {
   return items.length < 2 ? items.join('') : `${items.slice(0, -1).join(', ')} and ${items.at(-1)}`;

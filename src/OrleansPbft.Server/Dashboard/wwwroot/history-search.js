@@ -4,7 +4,7 @@ const pageSize = 100;
 
 /** Returns the number of the newest entry that has a call id and is not after a time; null for none. Either may be empty. */
 export async function findEntry(read, { callId, until }, isWanted) {
-  const newest = until ? await findByTime(read, new Date(until).getTime() + 1000) : undefined; // the field has whole seconds
+  const newest = until ? await findByTime(read, Date.parse(until) + 1000) : undefined; // the field has whole seconds
   if (newest === null || callId === '') return newest;
   for (let after = newest && newest + 1; isWanted();) {
     const { entries, next } = await read({ after, limit: pageSize });

@@ -1,6 +1,7 @@
 // The form that selects values of an index, or keys of a collection: leading parts, and a prefix or bounds for the next.
 
 import { el, replace } from './dom.js';
+import { iso } from './format.js';
 import { refuse } from './inputs.js';
 
 const inputsOf = { is: ['value'], 'begins with': ['prefix'], between: ['from', 'before'] };
@@ -40,7 +41,7 @@ function addTo(range, input, isLast) {
   } else if (type) {
     if (!span) return 'Write a date or a time, such as 2027-01-09 or 2027-01-09 17:30.';
     if (input.name === 'value' && span.ms > 0 && isLast) {
-      Object.assign(range, { from: span.start, before: new Date(Date.parse(span.start) + span.ms).toJSON() });
+      Object.assign(range, { from: span.start, before: iso(Date.parse(span.start) + span.ms) });
       return null;
     }
 
@@ -59,7 +60,7 @@ function addTo(range, input, isLast) {
 function spanOf(text) {
   const [, date, minutes, seconds, fraction = '', zone = 'Z'] = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d)(?:(:\d\d)(\.\d+)?)?(Z|[+-]\d\d:\d\d)?)?$/.exec(text) ?? [];
   const start = `${date}T${minutes ?? '00:00'}${seconds ?? ':00'}${fraction}${zone}`;
-  if (Number.isNaN(Date.parse(start)) || !new Date(date).toJSON()?.startsWith(date)) return null; // February 30 would become March 2
+  if (Number.isNaN(Date.parse(start)) || !iso(date)?.startsWith(date)) return null; // February 30 would become March 2
   return { start, ms: fraction ? 0 : seconds ? 1000 : minutes ? 60_000 : dayMs };
 }
 

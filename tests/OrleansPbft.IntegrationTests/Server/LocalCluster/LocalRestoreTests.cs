@@ -162,6 +162,7 @@ public sealed class LocalRestoreTests : IDisposable
 
         await PipeAsync(bytes, "backup", "verify", "-").Says("The backup is valid");
         await PipeAsync(bytes, "backup", "export", "-", "--out", PathOf("lines")).Says("1 entries");
+        await PipeAsync(bytes, "backup", "export", "-", "--out", "-").Fails("standard output", ExitCode.Usage);
         await PipeAsync(bytes[..^5], "cluster", "recover", "--backup", "-", "--out", Data).Fails("is truncated");
         await PipeAsync([.. bytes, 0], "backup", "verify", "-").Fails("has trailing bytes");
         await PipeAsync(bytes, "cluster", "recover", "--backup", "-", "--out", Data).Says("has a new local cluster");
