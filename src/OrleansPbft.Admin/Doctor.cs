@@ -425,7 +425,7 @@ internal static class Doctor
         return replica.HasNoSilo
             ? "Start its silo. If that runs, it has not joined this Orleans cluster: read its log, and run 'pbft doctor' there. "
                 + "If the membership table was lost, stop all silos, and only then start them."
-            : "Ask its member whether its silo runs. If so, check the network and the firewall on the way to it.";
+            : "Ask its member whether its silo runs. If not, its log says why. If so, check the network and the firewall on the way to it.";
     }
 
     /// <summary>

@@ -154,7 +154,8 @@ internal static partial class Log
     [LoggerMessage(
         1404,
         LogLevel.Critical,
-        "This silo ends with exit code {ExitCode}, because its replica has halted. Start it again"
+        "This silo ends with exit code {ExitCode}, because its replica has halted. "
+            + "Start it again, unless the reason above names another step"
     )]
     public static partial void StopsAfterHalt(this ILogger log, int exitCode);
 
