@@ -89,7 +89,7 @@ internal static class BacklogFindings
                 "outbox-late",
                 null,
                 $"The oldest request of the outbox has waited for {Describe(sent)}.",
-                "The addressed member's operator sees why with 'pbft grains outbox list', and can end requests with 'pbft grains outbox end'."
+                "The addressed member's operator sees why with 'pbft grains outbox list', and can end requests with 'pbft grains outbox end'. After a restore, a local cluster waits for 'pbft grains outbox release'."
             );
         }
 

@@ -22,6 +22,7 @@ public sealed class FormatVersionUseTests
                 "ConfigurationRules",
                 "GrainFormat",
                 "GrainImport",
+                "LedgerReaders",
                 "ReplicatedGrainService",
                 "RunningCall",
                 "UpgradeCheck",
