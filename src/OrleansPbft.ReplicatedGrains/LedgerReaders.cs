@@ -25,15 +25,15 @@ internal sealed class LedgerReaders(
         GrainCall call;
         (string Type, string? Key) subject;
         string[] keys;
-        ReadOnlyMemory<byte>? value;
+        bool isSigned;
         try
         {
             var signed = SignedCall.TryParse(recorded.Operation.Span);
             isOwn |= signed?.Signer == reader;
             call = signed?.Call ?? GrainCall.Decode(recorded.Operation.Span);
             subject = SubjectOf(call);
-            value = FindValue(recorded.Result, isSigned: signed is not null);
-            keys = subject.Key is { } one ? [one] : KeysInPage(call, value);
+            isSigned = signed is not null;
+            keys = subject.Key is { } one ? [one] : KeysInPage(call, recorded.Result, isSigned);
         }
         catch (Exception malformed)
             when (malformed is OperationRejectedException or JsonException or InvalidOperationException)
@@ -45,7 +45,7 @@ internal sealed class LedgerReaders(
         EventPosition position = new(recorded.Sequence, recorded.Position, int.MaxValue);
         var (type, key) = subject;
         if (
-            IsRemoved(type, recorded, isOwn, hasSucceeded: value is not null)
+            IsRemoved(type, recorded, isOwn, isSigned)
             || Array.Exists(keys, shown => position < FindErasure(new(type, shown)))
             || IsOfFeed(call)
         )
@@ -74,8 +74,8 @@ internal sealed class LedgerReaders(
             : default(ReadOnlyMemory<byte>?);
 
     /// <summary>Lists the grains whose states a read has returned; none for other calls.</summary>
-    private static string[] KeysInPage(GrainCall call, ReadOnlyMemory<byte>? value) =>
-        IsPageOfStates(call) && value is { } page
+    private static string[] KeysInPage(GrainCall call, OperationResult result, bool isSigned) =>
+        IsPageOfStates(call) && FindValue(result, isSigned) is { } page
             ? [.. ServiceJson.Decode<StatePage>(page.Span).Grains.Select(static grain => grain.Key)]
             : [];
 
@@ -102,11 +102,11 @@ internal sealed class LedgerReaders(
     }
 
     /// <summary>True if a call may have data that an upgrade has removed since, and whose past is hidden.</summary>
-    private bool IsRemoved(string type, RecordedCall recorded, bool isOwn, bool hasSucceeded)
+    private bool IsRemoved(string type, RecordedCall recorded, bool isOwn, bool isSigned)
     {
         var (time, sequence) = (recorded.Time.Microseconds, recorded.Sequence.Value);
         if (classes.Find(type) is not { } grain)
-            return (type is [not '~', ..] && hasSucceeded) // so the type has existed
+            return (type is [not '~', ..] && FindValue(recorded.Result, isSigned) is not null) // so the type has existed
                 || new RemovalTimes(state).Of(type).Any(removal => removal.IsAfter(time, sequence));
 
         // A local cluster has no epochs that bound a removal without a time. Its callers must still get new receipts.

@@ -19,7 +19,7 @@ public sealed class LineCompleterTests
         "keys ",
         "admin allow assemble client consent id identity init journal list member remove show sign silo token"
     )]
-    [InlineData("cluster ", "import journal list recover start stop upgrade")]
+    [InlineData("cluster ", "import journal list recover rehearse start stop upgrade")]
     [InlineData("cluster journal inspect --kin", "--kind")]
     [InlineData("cluster journal inspect --kind Prep", "Prepared")]
     [InlineData("put --i", "--if-version")]

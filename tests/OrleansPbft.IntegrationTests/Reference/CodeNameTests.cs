@@ -10,7 +10,7 @@ namespace OrleansPbft.Tests.Reference;
 /// </summary>
 public sealed partial class CodeNameTests
 {
-    /// <summary>Types of libraries that this project does not reference, and schemas that OpenAPI derives from examples.</summary>
+    /// <summary>Types of libraries that this project does not reference, and names that are derived from examples.</summary>
     private static readonly string[] Foreign =
     [
         "JournaledGrain",
@@ -18,6 +18,8 @@ public sealed partial class CodeNameTests
         "AccountEventPaid",
         "AccountEventErased",
         "Page_String",
+        "ArrayOfCard",
+        "DictionaryOfStringAndCard",
     ];
 
     private static readonly Dictionary<string, string> Sources = Repository
