@@ -32,6 +32,9 @@ public interface IPbftClient
     /// <summary>Fetches the receipts of this client's concurrent calls together; null if it cannot. Ask the <see cref="Signer"/>.</summary>
     internal ReceiptBatcher? OwnReceipts => null;
 
+    /// <summary>True if no replica can read what this client sends to private grains. Ask the <see cref="Signer"/>.</summary>
+    internal bool ReachesPrivateGrains => false;
+
     /// <summary>True if <see cref="QueryAsync"/> orders its reads, so that they have receipts.</summary>
     internal bool OrdersReads => false;
 

@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using OrleansPbft.ReplicatedGrains;
+using static OrleansPbft.ReplicatedGrains.PrivateGrainGuard;
 
 namespace OrleansPbft;
 
@@ -29,7 +30,7 @@ public static class GrainDataExtensions
         CancellationToken cancellationToken = default
     )
         where TGrain : IReplicatedGrain =>
-        ReadAsync<KeyPage>(client, GrainCall.ListKeys(NameOf<TGrain>(), after, limit), cancellationToken);
+        ReadAsync<KeyPage>(client, GrainCall.ListKeys(NameOf<TGrain>(client), after, limit), cancellationToken);
 
     /// <summary>Finds grains by the value of a property with an <see cref="IndexedAttribute"/>.</summary>
     /// <remarks>
@@ -64,7 +65,7 @@ public static class GrainDataExtensions
         ArgumentNullException.ThrowIfNull(range);
         return ReadAsync<IndexPage>(
             client,
-            GrainCall.FindKeys(NameOf<TGrain>(), $"{index}", range.Query, after, limit, range.AllowsIncomplete),
+            GrainCall.FindKeys(NameOf<TGrain>(client), $"{index}", range.Query, after, limit, range.AllowsIncomplete),
             cancellationToken
         );
     }
@@ -77,7 +78,7 @@ public static class GrainDataExtensions
         CancellationToken cancellationToken = default
     )
         where TGrain : IReplicatedGrain =>
-        ReadAsync<IReadOnlyList<IndexStatus>>(client, GrainCall.ListIndexes(NameOf<TGrain>()), cancellationToken);
+        ReadAsync<IReadOnlyList<IndexStatus>>(client, GrainCall.ListIndexes(NameOf<TGrain>(client)), cancellationToken);
 
     /// <summary>Lists the grains that <see cref="IndexStatus.Unindexed"/> counts, like <see cref="ListKeysAsync"/>.</summary>
     /// <returns>A page of keys, sorted by their UTF-8 bytes.</returns>
@@ -93,7 +94,7 @@ public static class GrainDataExtensions
         where TGrain : IReplicatedGrain
     {
         ArgumentNullException.ThrowIfNull(index);
-        var call = GrainCall.ListUnindexedKeys(NameOf<TGrain>(), $"{index}", after, limit);
+        var call = GrainCall.ListUnindexedKeys(NameOf<TGrain>(client), $"{index}", after, limit);
         return ReadAsync<KeyPage>(client, call, cancellationToken);
     }
 
@@ -109,7 +110,11 @@ public static class GrainDataExtensions
         CancellationToken cancellationToken = default
     )
         where TGrain : IReplicatedGrain =>
-        ReadAsync<MigrationStatus>(client, GrainCall.GetMigrationStatus(NameOf<TGrain>(), after), cancellationToken);
+        ReadAsync<MigrationStatus>(
+            client,
+            GrainCall.GetMigrationStatus(NameOf<TGrain>(client), after),
+            cancellationToken
+        );
 
     /// <summary>Checks whether a grain exists. The grain class must allow <see cref="GrainData.Keys"/>.</summary>
     /// <returns>True if fields, a state or a collection are stored for the grain.</returns>
@@ -123,7 +128,7 @@ public static class GrainDataExtensions
         CancellationToken cancellationToken = default
     )
         where TGrain : IReplicatedGrain =>
-        ReadAsync<bool>(client, GrainCall.Exists(NameOf<TGrain>(), key.Text), cancellationToken);
+        ReadAsync<bool>(client, GrainCall.Exists(NameOf<TGrain>(client), key.Text), cancellationToken);
 
     /// <summary>Reads what is stored for a grain. Its class must allow <see cref="GrainData.State"/>.</summary>
     /// <returns>
@@ -142,7 +147,7 @@ public static class GrainDataExtensions
         CancellationToken cancellationToken = default
     )
         where TGrain : IReplicatedGrain =>
-        AskAsync(client, grains => grains.GetStateAsync(NameOf<TGrain>(), key.Text, cancellationToken));
+        AskAsync(client, grains => grains.GetStateAsync(NameOf<TGrain>(client), key.Text, cancellationToken));
 
     /// <summary>Reads a page of a grain's durable collection. The class must allow <see cref="GrainData.State"/>.</summary>
     /// <typeparam name="TGrain">The grain's interface.</typeparam>
@@ -174,7 +179,7 @@ public static class GrainDataExtensions
     {
         ArgumentNullException.ThrowIfNull(collection);
         var call = GrainCall.ReadEntries(
-            NameOf<TGrain>(),
+            NameOf<TGrain>(client),
             key.Text,
             new($"{collection}", range?.Query ?? RangeQuery.All, after, limit)
         );
@@ -227,7 +232,7 @@ public static class GrainDataExtensions
     {
         var reader = new ClientGrainFactory(client).Reader;
         await using var pages = new GrainClient(client)
-            .WatchAsync(NameOf<TGrain>(), key?.Text, after, cancellationToken)
+            .WatchAsync(NameOf<TGrain>(client), key?.Text, after, cancellationToken)
             .GetAsyncEnumerator(cancellationToken);
         while (await GrainFailure.RethrowAsync(pages.MoveNextAsync().AsTask(), reader))
         {
@@ -254,9 +259,7 @@ public static class GrainDataExtensions
         CancellationToken cancellationToken = default
     )
         where TGrain : IReplicatedGrain =>
-        ReadAsync<EventPosition>(client, GrainCall.LatestEvent(NameOf<TGrain>(), key?.Text), cancellationToken);
-
-    private static string NameOf<TGrain>() => GrainInterface.Of(typeof(TGrain)).Name;
+        ReadAsync<EventPosition>(client, GrainCall.LatestEvent(NameOf<TGrain>(client), key?.Text), cancellationToken);
 
     internal static Task<T> ReadAsync<T>(IPbftClient client, GrainCall call, CancellationToken cancellationToken) =>
         AskAsync(client, grains => grains.ReadAsync<T>(call, cancellationToken));

@@ -64,7 +64,7 @@ public static class GrainStateExtensions
         CancellationToken cancellationToken
     )
     {
-        var grain = GrainInterface.Of(typeof(TGrain)).Name;
+        var grain = PrivateGrainGuard.NameOf<TGrain>(client);
         return GrainDataExtensions.AskAsync(client, grains =>
             grains.ReadStatesAsync(grain, query(grain), cancellationToken)
         );

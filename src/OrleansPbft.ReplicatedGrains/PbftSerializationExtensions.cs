@@ -26,6 +26,7 @@ public static class PbftSerializationExtensions
             return services;
         services.AddSingleton<OrleansReferences>();
         services.TryAddSingleton<SkippedMembers>();
+        PrivateGrainGuard.HideFromOrleans(services);
 
         // Orleans takes the first provider, codec and converter that accept a type.
         services.Insert(

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using System.Text.Json;
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
@@ -60,6 +61,19 @@ internal sealed class GrainClient(IPbftClient client)
             catch (PbftOperationException) when (attempt < DescribeAttempts) // the last failure goes to the caller
             { }
         }
+    }
+
+    /// <summary>
+    /// Refuses a read of a type that the cluster lacks, as the replicas would. The type may be private, and they must not
+    /// see its keys.
+    /// </summary>
+    public static void RefuseUnlessStream(string unknown)
+    {
+        if (!unknown.StartsWith('~'))
+            throw new PbftOperationException(
+                ExecutionStatus.Rejected,
+                $"There is no grain {ErrorText.Abridge(unknown)}."
+            );
     }
 
     /// <summary>Sends a scheduler poll, which runs at most that many due items of scheduled work.</summary>

@@ -27,6 +27,7 @@ internal sealed class GrainInterface
     {
         Type = type;
         Name = TypeNames.AliasOf(type) ?? (type.Name is ['I', >= 'A' and <= 'Z', ..] ? type.Name[1..] : type.Name);
+        IsPrivate = PrivateAttribute.IsOn(type);
         var keys = Array.FindAll(KeyTypes, kind => type.IsAssignableTo(kind.Marker));
         KeyType = keys is [var first, ..] ? first.Name : nameof(String);
         IsInteger = KeyType.StartsWith(nameof(Int64), StringComparison.Ordinal);
@@ -49,6 +50,9 @@ internal sealed class GrainInterface
 
     /// <summary><c>String</c>, <c>Int64</c> or <c>Guid</c>, followed by <c>+String</c> for a compound key.</summary>
     public string KeyType { get; }
+
+    /// <summary>True if only the hosts of circles run the grain (<see cref="PrivateAttribute"/>).</summary>
+    public bool IsPrivate { get; }
 
     /// <summary>The reason why a grain class cannot use this interface; null if the interface is valid.</summary>
     public string? Problem { get; }

@@ -10,6 +10,9 @@ internal abstract class RemoteGrainFactory : GrainFactoryBase
     /// <summary>In a unit test, the stack trace of the exception that a grain has thrown last.</summary>
     protected virtual string? GrainStackTrace => null;
 
+    /// <inheritdoc cref="IPbftClient.ReachesPrivateGrains"/>
+    protected virtual bool ReachesPrivateGrains => false;
+
     /// <summary>The clock for the delays between the attempts of a call with an id.</summary>
     protected virtual TimeProvider Time => TimeProvider.System;
 
@@ -19,7 +22,9 @@ internal abstract class RemoteGrainFactory : GrainFactoryBase
         new(references, IsExact: true) { SkipsUnknownMembers = true, Skipped = skipped };
 
     public sealed override object CreateReference(Type contract, GrainPath grain) =>
-        GrainProxy.Create(this, GrainInterface.Of(contract), grain);
+        GrainInterface.Of(contract) is var found && found.IsPrivate && !ReachesPrivateGrains
+            ? throw PrivateGrainGuard.Refuse(contract)
+            : GrainProxy.Create(this, found, grain);
 
     public sealed override async Task<object?> InvokeAsync(
         GrainPath grain,

@@ -82,6 +82,19 @@ internal sealed class GrainClass
     /// <summary>The interface that gives the grain type its name.</summary>
     public GrainInterface Interface { get; }
 
+    /// <summary>
+    /// Refuses a call or a stream between a private and a public grain. Only a tester has both, and the build cannot see
+    /// every such use.
+    /// </summary>
+    /// <exception cref="OperationRejectedException">One of the classes is private, and the other is not.</exception>
+    public void RequireReaches(GrainClass other)
+    {
+        if (Interface.IsPrivate != other.Interface.IsPrivate)
+            throw new OperationRejectedException(
+                $"{Name} cannot reach {other.Name}, because only one of them is [Private]. Disclose a value, or pass it as an argument."
+            );
+    }
+
     /// <summary>An interface that extends all grain interfaces of the class.</summary>
     public Type WholeInterface => field ??= GrainInterface.UnionOf(Type);
 

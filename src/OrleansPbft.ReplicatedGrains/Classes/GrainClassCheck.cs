@@ -69,6 +69,14 @@ internal static class GrainClassCheck
             )
         )
             yield return $"{type.Name} has several grain interfaces, so they must be public and have the same kind of key.";
+        if (
+            PrivateAttribute.IsOn(type)
+            && Array.Find(GrainInterface.AllOf(type), static contract =>
+                contract.IsAssignableTo(typeof(IReplicatedGrain)) && !PrivateAttribute.IsOn(contract)
+            )
+                is { } open
+        )
+            yield return $"{type.Name} is private, but a plain client could send its calls through {open.Name}. Mark {open.Name} [Private] too, or do not let it extend {nameof(IReplicatedGrain)}.";
         if (type.GetCustomAttribute<KeepHistoryAttribute>() is { Days: < 0 or > KeepHistoryAttribute.MaxDays } history)
             yield return $"{type.Name} keeps its history for {history.Days} days. Choose 1 to {KeepHistoryAttribute.MaxDays}, or leave Days out.";
         if (type.GetConstructors().Length != 1)

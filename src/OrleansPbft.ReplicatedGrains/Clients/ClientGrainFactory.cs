@@ -19,6 +19,8 @@ internal sealed class ClientGrainFactory(IPbftClient client) : RemoteGrainFactor
 
     protected override string? GrainStackTrace => (client.Signer as IFailureSource)?.LastFailure?.StackTrace;
 
+    protected override bool ReachesPrivateGrains => client.Signer.ReachesPrivateGrains;
+
     protected override TimeProvider Time => client.Signer.Time;
 
     protected override string? NewCallId(GrainMethod method) =>

@@ -24,7 +24,7 @@ public static class GrainHistoryExtensions
         where TGrain : IReplicatedGrain =>
         GrainFailure.RethrowAsync(
             new GrainClient(client).ReadHistoryAsync(
-                GrainInterface.Of(typeof(TGrain)).Name,
+                PrivateGrainGuard.NameOf<TGrain>(client),
                 key.Text,
                 query ?? new(),
                 cancellationToken
@@ -54,7 +54,7 @@ public static class GrainHistoryExtensions
         GrainFailure.RethrowAsync(
             HistoryProof.GetAsync(
                 client,
-                GrainInterface.Of(typeof(TGrain)).Name,
+                PrivateGrainGuard.NameOf<TGrain>(client),
                 key.Text,
                 number,
                 parts,

@@ -332,6 +332,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IValueContext, IDispo
             if (!method.IsReadOnly && _calls.ReadOnlyMethod is not null)
                 RequireWriter($"call {grain.Name}.{method.Name}, which is not");
             var call = new NestedInvocation(Classes.Get(grain.Name), grain, method.Name, sender);
+            Classes.Find(sender.Name)?.RequireReaches(call.Class);
             if (method.IsOneWay)
                 return Schedule(call, method.StoreArguments(arguments, Reader));
             RequireJoinable(call);

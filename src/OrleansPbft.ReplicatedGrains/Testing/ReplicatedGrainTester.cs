@@ -95,6 +95,8 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
 
     IPbftClient IPbftClient.Signer => this;
 
+    bool IPbftClient.ReachesPrivateGrains => true;
+
     private long Microseconds => (Time - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
 
     /// <summary>Makes the client of this name sign the next calls, and gives it exactly these roles.</summary>

@@ -228,16 +228,21 @@ internal static class GrainsApi
     public static ValueTask<object?> RequireGrainsAsync(
         EndpointFilterInvocationContext invocation,
         EndpointFilterDelegate next
-    ) =>
-        SiloServices.Of(invocation.HttpContext).Cluster.Replicates(GrainCall.Service)
-            ? next(invocation)
-            : new(
+    )
+    {
+        var silo = SiloServices.Of(invocation.HttpContext);
+        if (!silo.Cluster.Replicates(GrainCall.Service))
+            return new(
                 ProblemMapper.Answer(
                     StatusCodes.Status404NotFound,
                     "other-service",
                     "This cluster has no replicated grains. See 'pbft docs grains'."
                 )
             );
+        if (invocation.HttpContext.GetRouteValue("grain") is string grain && silo.GrainClasses.Find(grain) is null)
+            GrainClient.RefuseUnlessStream(grain);
+        return next(invocation);
+    }
 
     /// <summary>
     /// Handles the per-method routes that <see cref="GrainOperations"/> adds to the OpenAPI document.

@@ -15,6 +15,9 @@ internal sealed class CallGraph
             _callees[caller].Add(callee);
     }
 
+    public IEnumerable<MethodDefinition> DirectCalleesOf(MethodDefinition caller) =>
+        _callees.GetValueOrDefault(caller) ?? [];
+
     /// <summary>
     /// Returns all direct and indirect callees of a method. They include the method itself only if it is recursive.
     /// </summary>
@@ -25,7 +28,7 @@ internal sealed class CallGraph
         var pending = new Stack<MethodDefinition>([start]);
         while (pending.TryPop(out var method))
         {
-            foreach (var callee in _callees.GetValueOrDefault(method) ?? [])
+            foreach (var callee in DirectCalleesOf(method))
             {
                 if (isFollowed?.Invoke(callee) != false && found.Add(callee))
                     pending.Push(callee);

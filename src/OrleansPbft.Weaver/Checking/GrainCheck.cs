@@ -45,6 +45,12 @@ internal sealed class GrainCheck(
             Report(method, OriginOf(method), _staticConstructors.Check(method, _calls));
         }
 
+        foreach (var (grain, site, violation) in new PrivacyRules(types, _calls).Check(grains))
+        {
+            var location = (site is null ? null : sources.Find(site.Method, site.Instruction)) ?? sources.Find(grain);
+            _diagnostics.TryAdd((location, violation.Cause), new(location, violation.Rule, violation.Message));
+        }
+
         // Problems in a service's constructor are only warnings. Each method is read once, so the constructors come
         // last: a helper that grain calls can also run has then been reported with errors.
         foreach (var (service, grain) in _fields.Services.Where(pair => !pair.Value.IsTrusted()))
@@ -98,7 +104,7 @@ internal sealed class GrainCheck(
     /// <summary>
     /// Returns the types of a grain's states, old values, arguments and results, whose objects a deserializer may create.
     /// </summary>
-    private static IEnumerable<TypeReference> DataOf(TypeDefinition type) =>
+    public static IEnumerable<TypeReference> DataOf(TypeDefinition type) =>
         [
             .. type.InstanceFields().Select(static field => field.FieldType),
             .. type.BaseType?.TypeArguments() ?? [],

@@ -20,6 +20,7 @@ internal static class Rules
     public const string HashOrder = "PBFT016";
     public const string Backtracking = "PBFT017";
     public const string ForgottenRule = "PBFT018";
+    public const string Private = "PBFT019";
 
     private const string Trust = "If it is equal at every replica and ends soon, mark the calling method [Trusted].";
 
