@@ -3,6 +3,7 @@
 //   node spec/check.js runs SEED COUNT FOLDER   checks the invariants, counts the witnesses, and writes the traces
 //   node spec/check.js mistakes [NAME...]       expects each mistake of mistakes.txt to violate its invariant
 //   node spec/check.js accept FOLDER            expects the model to accept each recorded run
+//   node spec/check.js circles SEED COUNT       checks the invariants of circle.qnt, its witnesses and its mistakes
 //
 // It uses Quint as a library, because the command parses and checks the types for many seconds at each start.
 const fs = require("node:fs");
@@ -25,6 +26,11 @@ const WITNESSES = [
 const ACTIONS = [
   "Propose", "Accept", "Prepare", "SendCommit", "Commit", "Execute", "SignCheckpoint", "MoveWindow", "FetchState",
   "SaveState", "LeaveView", "EnterView", "Restart", "EnterEpoch",
+];
+const CIRCLE_INVARIANTS = ["validity", "atMostOnce", "fairness", "secrecy", "finality", "progress"];
+const CIRCLE_WITNESSES = [
+  "settled", "ranAhead", "outvoted", "notAgreed", "ranAgain", "settledAfterNotAgreed", "refusedReplay", "refusedRows",
+  "refusedRollback",
 ];
 
 function fail(message) {
@@ -66,7 +72,7 @@ async function open(file) {
   return { value, take, seed: (seed) => rng.setState(BigInt(seed) << 20n) };
 }
 
-/** Makes one run of runs.qnt, and pauses after each round. */
+/** Makes one run of runs.qnt or circle.qnt, and pauses after each round. */
 function* run(model, seed) {
   model.seed(seed);
   for (let round = 0; round <= ROUNDS; round++) {
@@ -108,8 +114,8 @@ function report(title, counts) {
   }
 }
 
-function readMistakes() {
-  const blocks = fs.readFileSync(path.join(__dirname, "mistakes.txt"), "utf8").split(/^== /m).slice(1);
+function readMistakes(file) {
+  const blocks = fs.readFileSync(path.join(__dirname, file), "utf8").split(/^== /m).slice(1);
   return blocks.map((block) => {
     const [name, invariant, how] = block.split("\n")[0].split(" | ");
     const [, fragment, replacement = ""] = block.match(/^- (.*)(?:\n\+ (.*))?/m);
@@ -118,8 +124,8 @@ function readMistakes() {
   });
 }
 
-async function search(folder, { invariant, firstSeed }) {
-  const model = await open(path.join(folder, "runs.qnt"));
+async function search(file, { invariant, firstSeed }) {
+  const model = await open(file);
   for (let seed = firstSeed; seed < firstSeed + MAX_RUNS; seed++) {
     for (const round of run(model, seed)) {
       if (!model.value(invariant)) return `seed ${seed}, round ${round}`;
@@ -133,24 +139,51 @@ async function tryAttack(folder, { invariant, attack }) {
   return model.value(holds) ? undefined : attack;
 }
 
-async function mistakes(...names) {
-  const source = fs.readFileSync(path.join(__dirname, "pbft.qnt"), "utf8");
+/** Makes each mistake in a copy of the file. `find` gets the copy's folder, and says how the invariant is violated. */
+async function expectViolations(file, chosen, find) {
+  const source = fs.readFileSync(path.join(__dirname, file), "utf8");
   const folder = fs.mkdtempSync(path.join(os.tmpdir(), "spec-"));
   process.on("exit", () => fs.rmSync(folder, { recursive: true }));
-  fs.cpSync(__dirname, folder, { recursive: true, filter: (file) => file === __dirname || file.endsWith(".qnt") });
-  const unchanged = await open(path.join(__dirname, "attacks.qnt"));
-  const chosen = readMistakes().filter(({ name }) => names.length === 0 || names.includes(name));
-  if (chosen.length < Math.max(1, names.length)) fail("There is no such mistake.");
+  fs.cpSync(__dirname, folder, { recursive: true, filter: (name) => name === __dirname || name.endsWith(".qnt") });
   for (const mistake of chosen) {
-    const { name, invariant, attack, fragment, replacement } = mistake;
+    const { name, invariant, fragment, replacement } = mistake;
     const parts = source.split(fragment);
-    if (parts.length !== 2) throw new Error(`${name}: pbft.qnt must have this exactly once: ${fragment}`);
-    if (attack && !unchanged.value(`${attack}.isSafe()`)) fail(`${attack} succeeds without a mistake.`);
-    fs.writeFileSync(path.join(folder, "pbft.qnt"), parts.join(replacement));
-    const found = await (attack ? tryAttack : search)(folder, mistake);
+    if (parts.length !== 2) throw new Error(`${name}: ${file} must have this exactly once: ${fragment}`);
+    fs.writeFileSync(path.join(folder, file), parts.join(replacement));
+    const found = await find(folder, mistake);
     if (found) console.log(`${name.padEnd(40)} violates ${invariant}: ${found}`);
     else fail(`${name} does not violate ${invariant}.`);
   }
+}
+
+async function mistakes(...names) {
+  const unchanged = await open(path.join(__dirname, "attacks.qnt"));
+  const chosen = readMistakes("mistakes.txt").filter(({ name }) => names.length === 0 || names.includes(name));
+  if (chosen.length < Math.max(1, names.length)) fail("There is no such mistake.");
+  for (const { attack } of chosen) {
+    if (attack && !unchanged.value(`${attack}.isSafe()`)) fail(`${attack} succeeds without a mistake.`);
+  }
+  await expectViolations("pbft.qnt", chosen, (folder, mistake) =>
+    mistake.attack ? tryAttack(folder, mistake) : search(path.join(folder, "runs.qnt"), mistake),
+  );
+}
+
+async function circles(firstSeed, count) {
+  const model = await open(path.join(__dirname, "circle.qnt"));
+  const counts = Object.fromEntries(CIRCLE_WITNESSES.map((name) => [name, 0]));
+  for (let seed = Number(firstSeed); seed < Number(firstSeed) + Number(count); seed++) {
+    for (const round of run(model, seed)) {
+      const violated = CIRCLE_INVARIANTS.filter((name) => !model.value(name));
+      if (violated.length === 0) continue;
+      fail(`Seed ${seed} violates ${violated.join(" and ")} in round ${round}: ${JSON.stringify(model.value("current"))}`);
+      break;
+    }
+    model.value("current.events").forEach((name) => counts[name]++);
+  }
+  report(`${count} runs of a circle, from seed ${firstSeed} on. Runs with each witness:`, counts);
+  await expectViolations("circle.qnt", readMistakes("circle-mistakes.txt"), (folder, mistake) =>
+    search(path.join(folder, "circle.qnt"), mistake),
+  );
 }
 
 async function accept(folder) {
@@ -168,4 +201,4 @@ async function accept(folder) {
 }
 
 const [command, ...rest] = process.argv.slice(2);
-({ runs, mistakes, accept })[command](...rest);
+({ runs, mistakes, accept, circles })[command](...rest);
