@@ -22,7 +22,6 @@ internal sealed record CommandOutput
         LazyJson = new(() => ConsoleJson.Merge(json));
     }
 
-    /// <summary>See <see cref="ClientConsole.ExitCode"/>.</summary>
     public int ExitCode { get; init; }
 
     /// <summary>The output for people, without a final line end. It can be empty.</summary>

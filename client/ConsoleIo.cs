@@ -50,7 +50,6 @@ internal sealed record ConsoleIo
             ReadSecretAsync = Console.IsInputRedirected ? null : ReadUnseenAsync,
         };
 
-    /// <summary>Standard input.</summary>
     public LineReader Input { get; }
 
     /// <summary>Standard output, for answers.</summary>
@@ -94,7 +93,6 @@ internal sealed record ConsoleIo
     /// <summary>True if the terminal is too narrow for all columns of the wide tables.</summary>
     public bool IsNarrow => Columns < 110;
 
-    /// <summary>The clock for all waits.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
     /// <summary>The file that keeps the lines typed at the prompt; null for none.</summary>
@@ -103,7 +101,6 @@ internal sealed record ConsoleIo
     /// <summary>Standard input as bytes. The prompt replaces this with a refusal, because its lines come from there.</summary>
     public Func<Stream> InputBytes { get; set; } = static () => Stream.Null;
 
-    /// <summary>Standard output as bytes.</summary>
     public Func<Stream> OutputBytes { get; init; } = static () => Stream.Null;
 
     /// <summary>Waits until the user presses Enter. Returns at once by default.</summary>

@@ -24,7 +24,6 @@ internal sealed class SiloProgram : IDisposable
         return argument;
     }
 
-    /// <summary>The path of a file in the directory.</summary>
     public string PathOf(string name) => Path.Combine(_directory.FullName, name);
 
     /// <summary>Runs the program until it exits, and reads the result that it has written.</summary>

@@ -11,7 +11,6 @@ internal sealed class BenchGate(TimeProvider time, long end, long left)
     public static BenchGate For(TimeSpan duration, TimeProvider time) =>
         new(time, time.GetTimestamp() + (long)(duration.TotalSeconds * time.TimestampFrequency), long.MaxValue);
 
-    /// <summary>Makes a gate that is open for a number of requests.</summary>
     public static BenchGate For(long requests, TimeProvider time) => new(time, long.MaxValue, requests);
 
     /// <summary>True if the time is up.</summary>

@@ -48,7 +48,6 @@ internal sealed record BenchReport
     /// <summary>The latency of one request, from sending it to f + 1 equal replies.</summary>
     public required BenchLatency LatencyMs { get; init; }
 
-    /// <summary>The number of errors, by kind.</summary>
     public required IReadOnlyDictionary<string, long> Errors { get; init; }
 
     /// <summary>How often the cluster was too busy for a request, which was then sent again.</summary>
@@ -57,7 +56,6 @@ internal sealed record BenchReport
     /// <summary>Why the benchmark ended early, as a sentence; null if it did not.</summary>
     public string? EndedEarly { get; init; }
 
-    /// <summary>The number of replicas in the cluster.</summary>
     public required int N { get; init; }
 
     /// <summary>The view of the cluster afterwards; null if it is unknown.</summary>

@@ -37,7 +37,6 @@ internal sealed class BenchTally
     /// <summary>Requests and single operations that ended in an error.</summary>
     public long Failed => Volatile.Read(ref _failed);
 
-    /// <summary>The number of errors by kind.</summary>
     public IReadOnlyDictionary<string, long> Errors => _errors;
 
     /// <summary>Why this client stopped before the end; null if it did not.</summary>
@@ -68,14 +67,12 @@ internal sealed class BenchTally
 
     public void OnGaveUp(string reason) => GaveUpBecause = reason;
 
-    /// <summary>Adds only the errors of another tally.</summary>
     public void AddErrors(BenchTally other)
     {
         foreach (var (kind, count) in other._errors)
             OnError(kind, count);
     }
 
-    /// <summary>Adds the counts of another tally.</summary>
     public void Add(BenchTally other)
     {
         Latency.Add(other.Latency);

@@ -29,7 +29,6 @@ internal sealed class LatencyHistogram
         _max = Math.Max(_max, microseconds);
     }
 
-    /// <summary>Adds the durations of another histogram.</summary>
     public void Add(LatencyHistogram other)
     {
         _microseconds.Add(other._microseconds);

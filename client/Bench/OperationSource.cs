@@ -23,7 +23,6 @@ internal sealed class OperationSource(BenchOptions options, int client)
     /// <summary>True if the last bundle should be sent as a read that is not ordered.</summary>
     public bool IsQuery => !options.Ordered && ReadsInBundle > 0;
 
-    /// <summary>The length of the longest operation.</summary>
     public static int MaxOperationBytes(int payload) =>
         KeyValueOperation.Put(Key(int.MaxValue), new byte[payload]).Length;
 

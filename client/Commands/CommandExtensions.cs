@@ -63,7 +63,6 @@ internal static class CommandExtensions
         return option;
     }
 
-    /// <summary>Adds --interval, for a command that repeats something.</summary>
     public static Option<double> AddInterval(this Command command) =>
         command.AddOption("--interval", "seconds", "The time between two updates.", 1.0);
 

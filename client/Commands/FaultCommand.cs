@@ -64,7 +64,6 @@ internal static class FaultCommand
         return Describe(await FaultAnswer.SetAsync(endpoint, id, mode, cancelled));
     }
 
-    /// <summary>Describes the faults after a change.</summary>
     internal static CommandOutput Describe(FaultAnswer answer)
     {
         var what = answer.Mode is { } mode ? $"is now faulty: {mode}" : "is healed";
@@ -72,7 +71,6 @@ internal static class FaultCommand
         return CommandOutput.Done([$"replica {answer.Replica} {what}", .. count], answer);
     }
 
-    /// <summary>Describes the faults of all replicas.</summary>
     internal static CommandOutput Describe(FaultsDocument faults)
     {
         var replicas = faults.Replicas.Select(static replica =>

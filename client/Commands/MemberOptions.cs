@@ -23,7 +23,6 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
     );
     private readonly AdminKeyOptions? _adminKey = signs ? new(context, command) : null;
 
-    /// <summary>Describes an open proposal.</summary>
     public static IEnumerable<string> LinesOf(ProposalDocument proposal) =>
         [
             $"proposal {proposal.Id}",
@@ -331,7 +330,6 @@ internal sealed class ConfigurationEdit(ClusterConfiguration current, Member pro
     /// <summary>The signatures that prove possession of the new keys, by key fingerprint.</summary>
     public Dictionary<string, byte[]> Proofs { get; } = [];
 
-    /// <summary>The proofs of the new <see cref="ClientClaim"/>s.</summary>
     public List<SignedName> ClientProofs { get; } = [];
 
     /// <summary>Saves a new private key, after the proposal is signed and before it is sent.</summary>

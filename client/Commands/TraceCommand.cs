@@ -42,14 +42,12 @@ internal static class TraceCommand
         });
     }
 
-    /// <summary>Draws a trace.</summary>
     internal static CommandOutput Describe(TraceDocument trace, bool eachMessage, ConsoleIo io) =>
         CommandOutput.Done(
             TraceText.Draw(trace, eachMessage, io.Columns),
             JsonSerializer.SerializeToElement(trace, TraceJson.Default.TraceDocument)
         );
 
-    /// <summary>Describes each trace in a line.</summary>
     internal static CommandOutput Describe(TraceListDocument traces)
     {
         var lines = traces.Items.Select(static trace =>

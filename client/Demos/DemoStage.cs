@@ -219,7 +219,6 @@ internal sealed class DemoStage(
         }
     }
 
-    /// <summary>Deletes the scenario's entry from the store.</summary>
     public Task DeleteEntryAsync(DemoClient client, CancellationToken cancellationToken) =>
         client.SendAsync("tidy up", KeyValueOperation.Delete(Key), cancellationToken);
 

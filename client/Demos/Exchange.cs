@@ -88,7 +88,6 @@ internal sealed class Exchange(RequestId request, int replicas, TimeProvider tim
             .Max(static entry => (TimeSpan?)entry.At)
         ?? Elapsed; // the replies were not recorded if a faulty replica filled the list first
 
-    /// <summary>Gets the last reply of a replica.</summary>
     public bool TryGetReplyOf(int replica, [NotNullWhen(true)] out Reply? reply, out TimeSpan at)
     {
         (at, reply) = Replies.LastOrDefault(entry => entry.Reply.Sender.Index == replica);

@@ -11,7 +11,6 @@ internal sealed record LoyalGeneral(int General, string Order, string? Decision,
     public const string Attack = "attack";
     public const string Retreat = "retreat";
 
-    /// <summary>The order that a general proposes.</summary>
     public static string OrderOf(int general) => general % 2 == 0 ? Attack : Retreat;
 
     /// <summary>Describes each loyal general in a line. The traitors' answers are marked.</summary>

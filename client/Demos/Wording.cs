@@ -13,7 +13,6 @@ internal static class Wording
     private const int MaxText = 32;
     private const int DigestShown = 8;
 
-    /// <summary>Describes a reply in a few words.</summary>
     public static string Of(Reply reply)
     {
         if (reply.Status != ReplyStatus.Executed)
@@ -58,10 +57,8 @@ internal static class Wording
             ? string.Create(CultureInfo.InvariantCulture, $"{duration.TotalMilliseconds:0.0} ms")
             : string.Create(CultureInfo.InvariantCulture, $"{duration.TotalSeconds:0.00} s");
 
-    /// <summary>Rounds a duration for JSON.</summary>
     public static double Milliseconds(TimeSpan duration) => Math.Round(duration.TotalMilliseconds, 3);
 
-    /// <summary>The start of a digest.</summary>
     public static string ShortDigest(string digest) => digest.Length > DigestShown ? digest[..DigestShown] : digest;
 
     /// <summary>The state of a replica, and its fault if it has one.</summary>

@@ -15,7 +15,6 @@ internal sealed class CommandPrompt(
     Func<string, Completions> complete
 )
 {
-    /// <summary>The words that work only at the prompt.</summary>
     public static readonly IReadOnlyList<string> Words = ["help", "exit"];
 
     /// <summary>Runs until the input ends, until the line 'exit', or until a script cannot be read.</summary>

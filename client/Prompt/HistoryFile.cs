@@ -9,7 +9,6 @@ namespace OrleansPbft.ClientConsole.Prompt;
 /// <param name="path">The path of the file; null for none.</param>
 internal sealed class HistoryFile(string? path, TextWriter notices)
 {
-    /// <summary>The longest line that is kept.</summary>
     public const int MaxLineLength = 2000;
 
     private string? _path = path;

@@ -17,7 +17,6 @@ internal sealed class LineBuffer(LineHistory history, Func<string, Completions> 
     private string _draft = "";
     private int _historyIndex = history.Count; // equals history.Count while a new line is edited
 
-    /// <summary>The line so far.</summary>
     public string Text => _text.ToString();
 
     /// <summary>Where the next character goes.</summary>
@@ -29,7 +28,6 @@ internal sealed class LineBuffer(LineHistory history, Func<string, Completions> 
     /// <summary>The current search in the command history; null if there is none.</summary>
     public LineSearch? Search { get; private set; }
 
-    /// <summary>Handles one key.</summary>
     public LineState Press(ConsoleKeyInfo key)
     {
         Candidates = [];

@@ -122,7 +122,6 @@ internal sealed class LineCompleter(Command root, IReadOnlyList<string> promptWo
 /// <param name="Start">Where in the line that word begins.</param>
 internal sealed record Completions(int Start, IReadOnlyList<string> Words)
 {
-    /// <summary>The common beginning of all completions.</summary>
     public string CommonBeginning =>
         Words.Count == 0
             ? ""

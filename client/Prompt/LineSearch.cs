@@ -5,7 +5,6 @@ internal sealed class LineSearch(LineHistory history)
 {
     private int _index = history.Count; // the index of the found line; history.Count if there is none
 
-    /// <summary>The text to search for.</summary>
     public string Pattern { get; private set; } = "";
 
     /// <summary>The found line; null if there is none yet.</summary>
@@ -32,7 +31,6 @@ internal sealed class LineSearch(LineHistory history)
             Seek(history.Count - 1);
     }
 
-    /// <summary>Searches for the next older line.</summary>
     public void Older()
     {
         if (Pattern.Length > 0)

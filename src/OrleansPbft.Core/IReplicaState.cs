@@ -59,7 +59,6 @@ internal interface IReplicaState
 
     // Checkpointer
 
-    /// <summary>The certificate of the last stable checkpoint.</summary>
     CheckpointCertificate Stable { get; }
 
     /// <summary>True while this replica's state differs from the certified one.</summary>

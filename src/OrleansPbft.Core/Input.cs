@@ -194,7 +194,6 @@ internal readonly struct Input
     /// <summary>The journal now keeps the state at <paramref name="sequence"/>, or a later one.</summary>
     public static Input StateSaved(SequenceNumber sequence) => new(InputKind.StateSaved, null, sequence.Value);
 
-    /// <summary>The wall clock shows <paramref name="time"/> now.</summary>
     public static Input WallClock(Instant time) => new(InputKind.WallClock, null, time.Microseconds);
 
     public static Input CheckpointRequested(SequenceNumber covered) =>

@@ -85,7 +85,6 @@ internal sealed class Replica : IReplicaState
 
     public SequenceNumber LastExecuted => _executor.LastExecuted;
 
-    /// <summary>The sequence number of the last stable checkpoint.</summary>
     public SequenceNumber StableCheckpoint => _checkpointer.Stable.Sequence;
 
     public SequenceNumber HighestPrepared => _agreement.HighestPrepared;
@@ -114,7 +113,6 @@ internal sealed class Replica : IReplicaState
     /// <inheritdoc cref="IReplicaState.HasEnded"/>
     public bool HasEnded => _executor.HasEnded;
 
-    /// <summary>The certificate of <see cref="StableCheckpoint"/>.</summary>
     public CheckpointCertificate Stable => _checkpointer.Stable;
 
     /// <summary>The state with which the epoch has ended; null until then. It need not be certified yet.</summary>

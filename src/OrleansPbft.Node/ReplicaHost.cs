@@ -172,14 +172,12 @@ internal sealed class ReplicaHost : IDisposable
     /// <inheritdoc cref="InputKind.CheckpointRequested"/>
     public void RequestCheckpoint(SequenceNumber covered) => Loop.Post(Input.CheckpointRequested(covered));
 
-    /// <summary>Tells the replica that the process of a peer is gone.</summary>
     public void OnGone(ReplicaId peer)
     {
         Monitor.OnGone(peer);
         Loop.Post(Input.Gone(peer));
     }
 
-    /// <summary>Gets the injected fault.</summary>
     public FaultDocument GetFault()
     {
         var fault = _context.Faults?.Current;

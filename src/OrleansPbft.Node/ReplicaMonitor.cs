@@ -159,7 +159,6 @@ internal sealed class ReplicaMonitor(
         }
     }
 
-    /// <summary>Notes that the process of a peer is gone.</summary>
     public void OnGone(ReplicaId peer) => _health.OnGone(peer);
 
     void ILoopObserver.OnRejected(int origin, RejectReason reason)

@@ -84,7 +84,6 @@ internal sealed class MemberDirectory : IDisposable
 
     public string Name { get; }
 
-    /// <summary>The directory's path.</summary>
     public string Path => _storage.Name;
 
     /// <summary>The cluster, up to the epoch that this member is in.</summary>
@@ -92,7 +91,6 @@ internal sealed class MemberDirectory : IDisposable
 
     public MemberStanding Standing { get; private set; }
 
-    /// <summary>The directory of the current epoch's journal.</summary>
     public IJournalStorage Journal => JournalOf(_storage, Cluster.Current.Epoch);
 
     /// <summary>True if the program of the current epoch has read the whole state once.</summary>
@@ -134,7 +132,6 @@ internal sealed class MemberDirectory : IDisposable
             : FileLock.TryAcquire(System.IO.Path.Combine(storage.Name, FileNames.Lock), FileAccess.Read)
                 ?? throw new JournalInUseException(storage.Name, JournalDirectory.ReadOwner(storage));
 
-    /// <summary>Creates the directory of a new member.</summary>
     public static void Create(IJournalStorage storage, KeyPair votingKey)
     {
         new BootstrapMarker(storage).Create();

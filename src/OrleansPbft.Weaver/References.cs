@@ -10,7 +10,6 @@ internal sealed class References(IEnumerable<string> paths) : IAssemblyResolver
         .Where(static path => Path.GetExtension(path) is ".dll" or ".exe")
         .ToLookup(static path => Path.GetFileNameWithoutExtension(path), StringComparer.OrdinalIgnoreCase);
 
-    /// <summary>The names of the assemblies that <c>[TrustedAssembly]</c> names.</summary>
     public HashSet<string> Trusted { get; } = new(StringComparer.OrdinalIgnoreCase);
 
     public string? FindPath(string name) => _paths[name].FirstOrDefault();

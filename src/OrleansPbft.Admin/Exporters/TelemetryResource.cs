@@ -14,10 +14,8 @@ internal sealed record TelemetryResource(string ServiceName)
     /// <summary>The service name of the console.</summary>
     public const string Console = "orleanspbft-client";
 
-    /// <summary>The attribute that names the cluster.</summary>
     public const string ClusterAttribute = "pbft.cluster";
 
-    /// <summary>The attribute that names the silo's member.</summary>
     public const string MemberAttribute = "pbft.member";
 
     /// <summary>The attribute <c>service.instance.id</c>. By default each process gets a new random one.</summary>

@@ -37,7 +37,6 @@ internal sealed class ClusterTarget(PbftClientOptions options) : IDisposable
 
     public string? Folder => options.Folder;
 
-    /// <summary>The key that <see cref="Load"/> has found.</summary>
     public KeyPair Key => options.Key ?? _ownKey ?? throw new InvalidOperationException("No key was loaded.");
 
     /// <summary>The file that has the key; null if the key is only in memory.</summary>

@@ -123,7 +123,6 @@ internal sealed class EpochFollower : IAsyncDisposable
         }
     }
 
-    /// <summary>Closes the transports.</summary>
     public async ValueTask DisposeAsync()
     {
         lock (_gate)

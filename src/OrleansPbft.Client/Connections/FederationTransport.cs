@@ -115,7 +115,6 @@ internal sealed class FederationTransport(
         return attachment;
     }
 
-    /// <summary>Closes all connections.</summary>
     public async ValueTask DisposeAsync()
     {
         if (_isClosed)

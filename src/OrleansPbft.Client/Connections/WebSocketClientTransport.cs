@@ -161,7 +161,6 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
         return new Attachment(this, client, receiver);
     }
 
-    /// <summary>Closes the connection.</summary>
     public async ValueTask DisposeAsync()
     {
         Task run;

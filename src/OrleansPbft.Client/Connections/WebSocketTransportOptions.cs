@@ -13,7 +13,6 @@ public sealed record WebSocketTransportOptions
     /// <value>Empty by default. Ignored for a federation, where the client connects to all replicas at once.</value>
     internal IReadOnlyList<Uri> OtherSilos { get; init; } = [];
 
-    /// <summary><see cref="PbftClientOptions.Token"/>.</summary>
     internal string? Token { get; init; }
 
     /// <summary>How a silo's own client reaches the members of its federation; null in other clients.</summary>

@@ -37,7 +37,6 @@ internal static class GrainStates
         }
     }
 
-    /// <summary>Sends <see cref="GrainCall.GetSchema"/>.</summary>
     public static async Task<SchemaLine> GetSchemaAsync(
         this GrainClient grains,
         string grain,

@@ -52,7 +52,6 @@ internal sealed class SchemaLine(SchemaKind kind, string key)
 
     public List<SchemaLine> Children { get; init; } = [];
 
-    /// <summary>The name in the code.</summary>
     public string Name
     {
         get => Get("name") ?? key;

@@ -50,7 +50,6 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
 
     public bool IsWaiting => Array.Exists(_handlers, static handler => handler.IsWaiting);
 
-    /// <summary>How many sessions are open.</summary>
     public int OpenSessions => _bySession.Count;
 
     /// <summary>Adds a handler, which then receives the replies that it waits for.</summary>
@@ -60,7 +59,6 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
             _handlers = [.. _handlers, handler];
     }
 
-    /// <summary>Removes a handler and its sessions.</summary>
     public void Remove(IReplyHandler handler)
     {
         lock (_gate)
@@ -75,7 +73,6 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
     /// <summary>Sends the replies of a new session only to the client that opened it.</summary>
     public void Open(SessionId session, IReplyHandler handler) => _bySession[session] = handler;
 
-    /// <summary>Forgets a session.</summary>
     public void Close(SessionId session) => _bySession.TryRemove(session, out _);
 
     public void OnEnvelope(ReadOnlyMemory<byte> envelope)

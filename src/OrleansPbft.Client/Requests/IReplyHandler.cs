@@ -19,7 +19,6 @@ internal interface IReplyHandler
     /// </summary>
     void OnReply(ClientMailbox from, in Input reply);
 
-    /// <summary>A reply has failed authentication.</summary>
     void OnRejected(RequestId request, RejectReason reason) { }
 
     /// <summary>There is a new connection to these replicas. Earlier messages may be lost.</summary>

@@ -51,7 +51,6 @@ internal sealed class PendingCall(
     /// <summary>The span of the call; null if it is not traced.</summary>
     public Activity? Activity => activity;
 
-    /// <summary>The trace context for the call's request.</summary>
     public ActivityContext Trace => trace;
 
     /// <summary>How many retransmissions the span lists.</summary>

@@ -149,7 +149,6 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         }
     }
 
-    /// <summary>Signs a request that has a number, and sends it.</summary>
     public void AuthenticateAndSend(OpenRequest request)
     {
         ClientContext context;

@@ -34,7 +34,6 @@ internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMo
     private bool _isComplete; // guarded by _gate
     private (WebSocketCloseStatus Status, string Reason)? _close; // written once, under _gate
 
-    /// <summary>The number of queued bytes.</summary>
     public int Bytes
     {
         get

@@ -23,7 +23,6 @@ internal sealed class MessageLog(ClusterSize cluster, int window)
     /// </summary>
     public SequenceNumber HighWatermark => LowWatermark.Plus(window);
 
-    /// <summary>The last sequence number for which messages are buffered.</summary>
     public SequenceNumber LastKept => LowWatermark.Plus(2L * window);
 
     /// <summary>

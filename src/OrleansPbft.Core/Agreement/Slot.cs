@@ -85,7 +85,6 @@ internal sealed class Slot(ClusterSize cluster)
 
     public VoteTally Votes(VotePhase phase) => phase == VotePhase.Prepare ? Prepares : Commits;
 
-    /// <summary>Clears the slot and uses it for <paramref name="sequence"/>.</summary>
     public void Reset(SequenceNumber sequence)
     {
         Sequence = sequence;

@@ -31,7 +31,6 @@ internal static class BatchEncoding
         return length;
     }
 
-    /// <summary>Encodes and digests a batch.</summary>
     public static Batch Encode(Instant timestamp, ImmutableArray<Request> requests)
     {
         var encoding = new byte[DraftBytes(requests)];
@@ -121,7 +120,6 @@ internal static class BatchEncoding
         return RejectReason.None;
     }
 
-    /// <summary>Computes the digest of a batch from its canonical bytes.</summary>
     public static Digest DigestOf(ReadOnlySpan<byte> encoding)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);

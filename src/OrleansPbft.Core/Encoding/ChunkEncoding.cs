@@ -8,7 +8,6 @@ namespace OrleansPbft.Core;
 /// </summary>
 internal static class ChunkEncoding
 {
-    /// <summary>The most bytes of a CHUNKS body.</summary>
     public const int MaxChunksBytes = HeaderBytes + (FetchChunks.MaxIds * MinItemBytes) + Chunks.MaxBytes;
 
     private const int HeaderBytes = sizeof(long) + sizeof(uint);

@@ -22,7 +22,6 @@ internal static class EnvelopeEncoding
     /// </summary>
     public const int MaxBatchSignatureLeaves = ushort.MaxValue;
 
-    /// <summary>Bytes of a plain signature with its type.</summary>
     public const int SignatureTagBytes = sizeof(byte) + SignatureBytes;
 
     /// <summary>The most bytes a batch signature takes, with its type.</summary>
@@ -51,7 +50,6 @@ internal static class EnvelopeEncoding
     /// <summary>Bytes that a message in a PACK takes in addition to its body: kind ‖ length.</summary>
     public const int PackEntryHeaderBytes = sizeof(byte) + sizeof(uint);
 
-    /// <summary>The most messages in a PACK.</summary>
     public const int MaxPackMessages = 1024;
 
     /// <summary>The most bytes of a PACK body. A longer message is sent by itself.</summary>
@@ -63,7 +61,6 @@ internal static class EnvelopeEncoding
     private const int ReplicaHeaderBytes = 1 + 1 + ClusterId.Bytes + 1 + 1 + sizeof(uint);
     private const int ClientHeaderBytes = 1 + 1 + ClusterId.Bytes + 1 + KeyBytes + sizeof(uint);
 
-    /// <summary>Bytes of an envelope before its body.</summary>
     public static int HeaderBytes(MessageKind kind) => IsOfClients(kind) ? ClientHeaderBytes : ReplicaHeaderBytes;
 
     /// <summary>Returns true for the kinds that clients send. Replicas never authenticate these.</summary>

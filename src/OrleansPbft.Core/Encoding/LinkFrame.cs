@@ -11,7 +11,6 @@ namespace OrleansPbft.Core;
 /// </remarks>
 internal static class LinkFrame
 {
-    /// <summary>Bytes of a frame before its envelope.</summary>
     public const int HeaderBytes = sizeof(uint) + sizeof(byte);
 
     /// <summary>The WebSocket subprotocol. Its version covers these frames, and the messages and results in them.</summary>
@@ -23,7 +22,6 @@ internal static class LinkFrame
     /// <summary>The reason with which a silo closes client connections when the epoch changes.</summary>
     public const string EpochEnded = "EpochEnded";
 
-    /// <summary>Bytes of a frame with an envelope of <paramref name="envelopeBytes"/> bytes.</summary>
     public static int BytesOf(int envelopeBytes) => HeaderBytes + envelopeBytes;
 
     public static void Write(ref WireWriter writer, ReplicaId replica, scoped ReadOnlySpan<byte> envelope)

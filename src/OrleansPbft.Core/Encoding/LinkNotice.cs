@@ -16,7 +16,6 @@ internal static class LinkNotice
     /// <summary>The replica index that marks a frame as a notice. No real replica has this index.</summary>
     public const byte Replica = byte.MaxValue;
 
-    /// <summary>The first and only byte of <see cref="KeepAlive"/>.</summary>
     public const byte KeepAliveKind = 3;
 
     private const int NotListedBytes = 1 + ClientId.Bytes;
@@ -37,7 +36,6 @@ internal static class LinkNotice
         return true;
     }
 
-    /// <summary>Creates the notice that a client is not on the cluster's access list.</summary>
     public static byte[] OfNotListed(ClientId client)
     {
         var notice = new byte[NotListedBytes];

@@ -59,7 +59,6 @@ internal static class MessageEncoding
         + ((long)operations * OperationHeaderBytes)
         + operationBytes;
 
-    /// <summary>The most bytes that a body of this kind takes.</summary>
     public static int MaxBodyBytes(MessageKind kind, WireLimits limits) =>
         kind switch
         {

@@ -10,6 +10,5 @@ internal interface IMessage
 /// <summary>A client's message to the replicas: a <see cref="Request"/> or a <see cref="Read"/>.</summary>
 internal interface IClientMessage : IMessage
 {
-    /// <summary>The client that sent the message.</summary>
     ClientId Client { get; }
 }

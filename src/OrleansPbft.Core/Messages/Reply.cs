@@ -97,7 +97,6 @@ internal sealed record Reply(
     /// </summary>
     public Digest RequestDigest { get; init; }
 
-    /// <summary>The length of its body on the wire.</summary>
     public int BodyBytes =>
         MessageEncoding.MinReplyBodyBytes + Results.Length + (IsExecution(Status) ? Digest.Bytes : 0);
 

@@ -43,14 +43,12 @@ internal sealed record ViewChange(
 
     public int BodyBytes => CertificateEncoding.BytesOf(this);
 
-    /// <summary>The prepared entry at <paramref name="sequence"/>, or null.</summary>
     public LogEntry? PreparedAt(SequenceNumber sequence)
     {
         var at = FirstAt(Prepared, sequence);
         return at < Prepared.Length && Prepared[at].Sequence == sequence ? Prepared[at] : null;
     }
 
-    /// <summary>The pre-prepared entries at <paramref name="sequence"/>.</summary>
     public ReadOnlySpan<LogEntry> PrePreparedAt(SequenceNumber sequence)
     {
         var from = FirstAt(PrePrepared, sequence);

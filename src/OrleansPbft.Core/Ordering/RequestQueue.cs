@@ -55,7 +55,6 @@ internal sealed class RequestQueue
     /// <summary>How many requests will be ready soon; see <see cref="Expect"/>.</summary>
     public int Expected { get; private set; }
 
-    /// <summary>The bytes that the ready requests take in a batch.</summary>
     public long ReadyBytes { get; private set; }
 
     /// <summary>
@@ -428,10 +427,8 @@ internal sealed class RequestQueue
 
         public Instant Arrived => arrived;
 
-        /// <summary>The request's node in the list of all waiting requests of its client.</summary>
         public LinkedListNode<Queued> ArrivalNode => field ??= new(this);
 
-        /// <summary>The request's node in its session's queue.</summary>
         public LinkedListNode<Queued> SessionNode => field ??= new(this);
     }
 }

@@ -15,7 +15,6 @@ public readonly record struct ClientId : IComparable<ClientId>
     /// <summary>The 16 bytes as a number.</summary>
     public UInt128 Value { get; }
 
-    /// <summary>Length in bytes.</summary>
     internal const int Bytes = 16;
 
     /// <summary>

@@ -17,7 +17,6 @@ public readonly record struct ClusterId
     /// <summary>The 16 bytes, read big-endian.</summary>
     public UInt128 Value { get; }
 
-    /// <summary>Length in bytes.</summary>
     internal const int Bytes = 16;
 
     /// <summary>Takes the first 16 bytes of a digest of the membership.</summary>

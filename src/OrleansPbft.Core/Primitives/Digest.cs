@@ -7,7 +7,6 @@ namespace OrleansPbft;
 /// <summary>A digest: SHA-256, or BLAKE3 for the parts of a state. Its 32 bytes are compared by value, never by reference.</summary>
 internal readonly record struct Digest : IComparable<Digest>
 {
-    /// <summary>Length in bytes.</summary>
     internal const int Bytes = 32;
 
     [ThreadStatic]

@@ -37,15 +37,11 @@ internal readonly record struct Instant(long Microseconds) : IComparable<Instant
 
     internal static Instant Max(Instant left, Instant right) => left > right ? left : right;
 
-    /// <summary>Whether <paramref name="left"/> is earlier.</summary>
     public static bool operator <(Instant left, Instant right) => left.Microseconds < right.Microseconds;
 
-    /// <summary>Whether <paramref name="left"/> is later.</summary>
     public static bool operator >(Instant left, Instant right) => left.Microseconds > right.Microseconds;
 
-    /// <summary>Whether <paramref name="left"/> is not later.</summary>
     public static bool operator <=(Instant left, Instant right) => left.Microseconds <= right.Microseconds;
 
-    /// <summary>Whether <paramref name="left"/> is not earlier.</summary>
     public static bool operator >=(Instant left, Instant right) => left.Microseconds >= right.Microseconds;
 }

@@ -18,7 +18,6 @@ public readonly record struct SequenceNumber : IComparable<SequenceNumber>
     /// <summary>Before the first batch.</summary>
     internal static SequenceNumber Zero => new(0);
 
-    /// <summary>The following sequence number.</summary>
     internal SequenceNumber Next => new(Value + 1);
 
     /// <summary>The first multiple of <paramref name="interval"/> from this number on.</summary>
@@ -27,7 +26,6 @@ public readonly record struct SequenceNumber : IComparable<SequenceNumber>
     /// <inheritdoc/>
     public int CompareTo(SequenceNumber other) => Value.CompareTo(other.Value);
 
-    /// <summary>The sequence number that is <paramref name="distance"/> batches later.</summary>
     internal SequenceNumber Plus(long distance) => new(Value + distance);
 
     internal static SequenceNumber Max(SequenceNumber left, SequenceNumber right) => left > right ? left : right;

@@ -18,7 +18,6 @@ public readonly record struct View : IComparable<View>
     /// <summary>The view every cluster starts in.</summary>
     internal static View Initial => new(0);
 
-    /// <summary>The following view.</summary>
     internal View Next => new(Number + 1);
 
     /// <inheritdoc/>

@@ -61,10 +61,8 @@ public sealed class ClusterSize
     /// <returns>The replica whose index is the view's number modulo <see cref="Replicas"/>.</returns>
     public ReplicaId PrimaryOf(View view) => new((int)(view.Number % Replicas));
 
-    /// <summary>Returns true if the cluster has <paramref name="replica"/>.</summary>
     internal bool Contains(ReplicaId replica) => (uint)replica.Index < (uint)Replicas;
 
-    /// <summary>All n replicas.</summary>
     internal ReplicaSet All => ReplicaSet.FirstN(Replicas);
 
     /// <inheritdoc/>

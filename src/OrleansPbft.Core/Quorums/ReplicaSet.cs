@@ -22,13 +22,10 @@ public readonly record struct ReplicaSet : IReadOnlyCollection<ReplicaId>
     /// <summary>Replicas 0 .. <paramref name="count"/> - 1.</summary>
     internal static ReplicaSet FirstN(int count) => new(count == 64 ? ulong.MaxValue : (1UL << count) - 1);
 
-    /// <summary>This set and <paramref name="replica"/>.</summary>
     internal ReplicaSet With(ReplicaId replica) => new(Bits | (1UL << replica.Index));
 
-    /// <summary>This set without <paramref name="replica"/>.</summary>
     internal ReplicaSet Without(ReplicaId replica) => new(Bits & ~(1UL << replica.Index));
 
-    /// <summary>This set without those of <paramref name="others"/>.</summary>
     internal ReplicaSet Except(ReplicaSet others) => new(Bits & ~others.Bits);
 
     /// <summary>Tests whether the set contains a replica.</summary>

@@ -24,7 +24,6 @@ internal sealed class VoteTally(int replicas)
 {
     private readonly Digest[] _digests = new Digest[replicas];
 
-    /// <summary>The replicas that voted, for whatever digest.</summary>
     public ReplicaSet Voters { get; private set; }
 
     public VoteOutcome Count(ReplicaId voter, Digest digest)
@@ -49,7 +48,6 @@ internal sealed class VoteTally(int replicas)
     /// <summary>What <paramref name="voter"/> voted for; null if it has not voted.</summary>
     public Digest? Find(ReplicaId voter) => Voters.Contains(voter) ? _digests[voter.Index] : null;
 
-    /// <summary>Who voted for <paramref name="digest"/>.</summary>
     public ReplicaSet For(Digest digest)
     {
         var matching = ReplicaSet.Empty;

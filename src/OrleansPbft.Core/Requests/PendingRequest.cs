@@ -10,9 +10,7 @@ internal sealed class PendingRequest(Request request, Instant arrived)
     /// <summary>When the request was last sent to the primary.</summary>
     public Instant ForwardedAt { get; set; }
 
-    /// <summary>The request's node in the list of its client's pending requests.</summary>
     public LinkedListNode<PendingRequest> ClientNode => field ??= new(this);
 
-    /// <summary>The request's node in the <see cref="ForwardQueue"/>.</summary>
     public LinkedListNode<PendingRequest> ForwardNode => field ??= new(this);
 }

@@ -16,7 +16,6 @@ internal closed class BatchFeature
     /// <summary>Counts the feature's state growth per member. Expired rows are credited to their payer.</summary>
     public GrowthCounters Growth { get; } = new();
 
-    /// <summary>The table was replaced.</summary>
     public virtual void OnRestored() { }
 
     /// <summary>The rows of one call's outcome were written. Work that several calls can share belongs in <see cref="EndBatch"/>.</summary>

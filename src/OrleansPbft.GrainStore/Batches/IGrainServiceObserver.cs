@@ -11,6 +11,5 @@ internal interface IGrainServiceObserver
     /// <summary>A reminder, a one-way call or a nested call has failed, and no client learns of it.</summary>
     void OnFailed(string call, Exception failure);
 
-    /// <summary>The outbox may have new requests.</summary>
     void OnOutboxChanged();
 }

@@ -23,6 +23,5 @@ internal sealed record MemberKeys(ImmutableArray<string> Names, ImmutableArray<P
     public bool HasSigned(string member, SigningInput statement, byte[] signature) =>
         Names.IndexOf(member) is >= 0 and var i && (Keys.IsEmpty || statement.IsSignedBy(Keys[i], signature, Verifier));
 
-    /// <summary>The member name of a replica in a local cluster.</summary>
     public static string LocalName(int replica) => FormattableString.Invariant($"replica-{replica}");
 }

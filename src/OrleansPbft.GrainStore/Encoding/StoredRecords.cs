@@ -91,7 +91,6 @@ internal static class StoredRecords
 
         public void Put(string key, string? text) => state.Put(Formats.Text, key, text);
 
-        /// <summary>Deletes a row that must exist.</summary>
         public void DeleteExisting(string key, string invariant) => Invariant.Require(state.Delete(key), invariant);
     }
 

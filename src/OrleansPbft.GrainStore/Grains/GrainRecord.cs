@@ -14,10 +14,8 @@ internal sealed class GrainRecord
     /// <summary>The name of the member that has the grain's fields.</summary>
     public const string Fields = "$fields";
 
-    /// <summary>The name of the member that has the <see cref="Version"/>.</summary>
     public const string VersionMember = GrainStates.Version;
 
-    /// <summary>The name of the member that has the <see cref="Page"/>.</summary>
     public const string PageMember = "$page";
 
     /// <summary>Precedes the name of a state that has never been written, and that only read-only calls may have used.</summary>
@@ -61,7 +59,6 @@ internal sealed class GrainRecord
         _hasChanged = false;
     }
 
-    /// <summary>The <see cref="Fields"/> of a class that has none.</summary>
     public static ReadOnlyMemory<byte> NoFields { get; } = new[] { MessagePackCode.MinFixMap };
 
     public IReadOnlyList<(string Name, ReadOnlyMemory<byte> Bytes)> Members => _members;

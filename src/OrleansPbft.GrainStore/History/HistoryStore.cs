@@ -53,7 +53,6 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
     /// <summary>Reads the stored retention of each class that has ever kept a history.</summary>
     public static List<ClassPeriod> ReadClasses(ServiceState state) => ClassPeriod.ReadAll(state, ClassesKey);
 
-    /// <summary>True for the key of an entry of any history.</summary>
     public static bool IsEntry(string key) => key.StartsWith(Prefix, StringComparison.Ordinal);
 
     /// <summary>True for the line of an export that may have a header. In 1.0.0-rc.3, it was a row before the entries.</summary>

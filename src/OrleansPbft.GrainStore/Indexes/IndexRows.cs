@@ -7,7 +7,6 @@ namespace OrleansPbft.GrainStore;
 /// </remarks>
 internal class IndexRows(ServiceState state, string grain, string prefix)
 {
-    /// <summary>The key of the row that has an <see cref="IndexEntry"/> for each index.</summary>
     public const string CatalogKey = "~indexes";
 
     public const string Prefix = "~index/";

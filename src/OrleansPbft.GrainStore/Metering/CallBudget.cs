@@ -57,7 +57,6 @@ internal sealed class CallBudget
         : EncodingSteps > Steps / 2 ? " Most of them went into reading and writing states, arguments and results."
         : "";
 
-    /// <summary>Charges for decoding or encoding a value.</summary>
     public void ChargeEncoded(int bytes)
     {
         EncodingSteps += Math.Min(bytes / GrainPrices.EncodedBytesPerStep, GrainPrices.MaxSteps - Steps);

@@ -75,13 +75,11 @@ internal sealed class FailedWorkStore(ServiceState state)
 
     public IEnumerable<FailedWork> All => After(default);
 
-    /// <summary>The prefix of a grain's <see cref="FailedCall"/>s.</summary>
     public static string CallsOf(GrainPath grain) => $"{ByGrain}{grain.Prefix}call/";
 
     /// <summary>The key of the position at which a grain with failed work has last ended.</summary>
     public static string EndOf(GrainPath grain) => $"{ByGrain}{grain.Prefix}end";
 
-    /// <summary>The prefix of a grain's <see cref="StreamGap"/>s.</summary>
     public static string GapsOf(GrainPath grain) => $"{ByGrain}{grain.Prefix}gap/";
 
     public IEnumerable<FailedWork> After(EventPosition id) =>

@@ -21,7 +21,6 @@ internal sealed record GrainWork(
     /// <summary>Its name beside the grain's states. It is never stored.</summary>
     public const string Member = GrainStates.Waiting;
 
-    /// <summary>The longest list.</summary>
     public const int MaxItems = 20;
 
     /// <summary>The most stored bytes that are decoded for one list. The arguments of one call can fill a batch.</summary>

@@ -78,13 +78,11 @@ internal interface IMemberFolder
 {
     string Path { get; }
 
-    /// <summary>The name of the member that owns the folder.</summary>
     string Member { get; }
 
     /// <summary>The cluster file as it was when the process started.</summary>
     ClusterFile File { get; }
 
-    /// <summary>The member's identity key.</summary>
     KeyPair Identity { get; }
 
     /// <summary>

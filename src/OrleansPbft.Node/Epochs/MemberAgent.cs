@@ -23,7 +23,6 @@ internal sealed class MemberAgent(INodeEnvironment host, EpochManager epochs, No
     private Task _idle = Task.CompletedTask; // until it ends, there can be nothing to report
     private bool _isSafeToStop;
 
-    /// <summary>The name of this silo's member.</summary>
     public string Member => Folder.Member;
 
     /// <summary>The open configuration proposals, according to this silo's replica.</summary>

@@ -8,7 +8,6 @@ internal class InboxQueue(QueueBounds bounds, Account account = default)
 {
     private readonly Queue<IncomingEnvelope> _envelopes = [];
 
-    /// <summary>The number of waiting envelopes.</summary>
     public int Count { get; private set; }
 
     /// <summary>

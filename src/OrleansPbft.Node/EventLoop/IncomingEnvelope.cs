@@ -17,7 +17,6 @@ internal readonly record struct IncomingEnvelope(
     IMessage? Verified = null
 )
 {
-    /// <summary>The <see cref="Origin"/> of envelopes that come from clients.</summary>
     public const int FromClients = -1;
 
     /// <summary>

@@ -289,7 +289,6 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         shares.Clients.Charge(client, took, excess + TimeShares.CostOfBytes(bytes));
     }
 
-    /// <summary>Charges for a request's execution, and for its trial.</summary>
     private void ChargeRequest(Request request, WorkloadKind kind)
     {
         var client = request.Id.Client;

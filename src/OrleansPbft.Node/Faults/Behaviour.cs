@@ -33,7 +33,6 @@ internal abstract class Behaviour(BehaviourContext context)
 
     protected BehaviourContext Context { get; } = context;
 
-    /// <summary>Creates the behaviour for a fault.</summary>
     public static Behaviour Of(Fault fault, BehaviourContext context) =>
         fault.Mode switch
         {

@@ -47,7 +47,6 @@ internal sealed record Fault
             ? new(mode)
             : throw new ArgumentException($"{mode} is not a mode without an argument.", nameof(mode));
 
-    /// <summary>Creates a fault that drops one client's requests.</summary>
     public static Fault Censor(ClientId client) => new(FaultMode.Censor) { Client = client };
 
     /// <summary>Creates a fault that loses a share of what the replica sends.</summary>

@@ -11,10 +11,8 @@ internal interface IFaultSigner
     /// <summary>Authenticates a vote or message exactly as the replica's state machine produced it.</summary>
     byte[] Sign(in Effect effect);
 
-    /// <summary>Authenticates a vote of this replica.</summary>
     byte[] Sign(in Vote vote);
 
-    /// <summary>Authenticates a message of this replica to peers.</summary>
     byte[] Sign(IPeerMessage message);
 
     /// <summary>Authenticates replies of this replica. The envelopes are in the order of the replies.</summary>

@@ -38,7 +38,6 @@ internal static class ValueCorruptor
         return bytes;
     }
 
-    /// <summary>Creates a reply to a read with other results.</summary>
     public static ReadReply With(this ReadReply reply, ReadOnlyMemory<byte> results) =>
         new(
             reply.View,
@@ -55,7 +54,6 @@ internal static class ValueCorruptor
     public static ReadReply At(this ReadReply reply, SequenceNumber executed, SequenceNumber prepared) =>
         new(reply.View, reply.Client, reply.Number, executed, prepared, reply.Status, reply.Results, reply.Sender);
 
-    /// <summary>Creates a reply with other results.</summary>
     public static Reply With(this Reply reply, ReadOnlyMemory<byte> results) =>
         new(reply.View, reply.Request, reply.Sequence, reply.Status, results, reply.Sender)
         {

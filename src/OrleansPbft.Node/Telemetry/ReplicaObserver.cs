@@ -188,7 +188,6 @@ internal sealed class ReplicaObserver : ILoopObserver
     public void OnExecuted(SequenceNumber after, SequenceNumber last, Instant began, Instant ended) =>
         _executions.Add((after.Value, last.Value, began.Microseconds, ended.Microseconds));
 
-    /// <summary>Records an event that the replica has reported.</summary>
     public void OnReported(in ProtocolEvent what, Instant now)
     {
         switch (what.Kind)

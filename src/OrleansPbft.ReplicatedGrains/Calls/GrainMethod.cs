@@ -78,7 +78,6 @@ internal sealed class GrainMethod
     /// <summary>How long a call through Orleans waits; null for Orleans' default.</summary>
     public TimeSpan? ResponseTimeout { get; }
 
-    /// <summary>The names of the <see cref="Parameters"/>.</summary>
     public string[] ParameterNames { get; }
 
     /// <summary>True if an argument can contain a reference to a grain observer.</summary>

@@ -8,7 +8,6 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </summary>
 internal static class ApplyMethods
 {
-    /// <summary>The types of the events that a state can apply.</summary>
     public static IEnumerable<Type> EventTypesOf(Type state) => MethodsOf(state).Select(EventTypeOf);
 
     /// <exception cref="OperationRejectedException">No method takes that event, or none is the most specific.</exception>

@@ -127,10 +127,8 @@ internal sealed class GrainClass
 
     public KnownTypes KnownTypes => field ??= new(this);
 
-    /// <summary>The key of the class's row in the <see cref="SchemaStore"/>.</summary>
     public string SchemaKey => field ??= SchemaLine.RowPrefix + Name;
 
-    /// <summary>The fields that are stored.</summary>
     public FieldsCodec Fields { get; }
 
     /// <summary>The fields that hold constructor-injected objects, and are therefore not stored.</summary>

@@ -12,7 +12,6 @@ internal sealed record ValueSource(GrainClass Grain, GrainFacet? Facet)
 
     public bool IsHistory => Versioned is not null;
 
-    /// <summary>The name in the grain's <see cref="GrainRecord"/>.</summary>
     public string Member => IsHistory ? History : Facet?.Member ?? GrainRecord.Fields;
 
     public Codec Codec => Facet?.Codec ?? Grain.Fields;

@@ -19,7 +19,6 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
     /// <summary>The grain whose code runs; null if none does.</summary>
     public GrainPath? Running => _running is [.., var last] ? last.Path : null;
 
-    /// <summary>The activation of the running grain.</summary>
     public GrainActivation? Activation => _running is [.., var last] ? last.Grain : null;
 
     /// <summary>The grain that called the running grain; null if no grain did.</summary>

@@ -259,7 +259,6 @@ internal sealed class GrainTransaction : GrainFactoryBase, IValueContext, IDispo
         return invocation.Result;
     }
 
-    /// <summary>Makes this the transaction of scheduled work.</summary>
     public void Begin(ScheduledWork work)
     {
         Invariant.Require(Caller is null, "scheduled work does not get the rights of the client that polls for it");

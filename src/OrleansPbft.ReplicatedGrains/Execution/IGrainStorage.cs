@@ -11,7 +11,6 @@ internal interface IGrainStorage
     /// </param>
     void Flush(ObjectOwners owners);
 
-    /// <summary>The objects that the grain has loaded.</summary>
     IEnumerable<TrackedValue> Loaded { get; }
 
     void Delete();

@@ -15,7 +15,6 @@ internal sealed class MigrationInvocation(
     string? entry = null
 ) : Invocation(grain, path, migration?.Name ?? Purge, sender: null)
 {
-    /// <summary>The name of the purge in traces and histories.</summary>
     public const string Purge = "$purge";
 
     private MigrationCursor? _nextPage;

@@ -56,7 +56,6 @@ internal sealed class StoredStateCheck(
     /// <summary>The removed grain types whose data is deleted, and therefore not read.</summary>
     public HashSet<string> GoneTypes { get; init; } = [];
 
-    /// <summary>See <see cref="UpgradePreview.Work"/>.</summary>
     public List<string> Work => field ??= [];
 
     public ServiceState State => transaction.State;

@@ -68,7 +68,6 @@ internal static class ConfigFolder
     /// <summary>The folder in a local cluster's journal directory that has the keys of its replicas and its silo.</summary>
     public const string LocalKeys = "keys";
 
-    /// <summary>Gets the key file of a replica in the folder <see cref="LocalKeys"/>.</summary>
     public static string ReplicaKeyIn(string keys, int replica) => Path.Combine(keys, $"replica-{replica}.pem");
 
     /// <summary>

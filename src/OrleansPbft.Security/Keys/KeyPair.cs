@@ -16,7 +16,6 @@ namespace OrleansPbft;
 /// </example>
 public sealed class KeyPair : IDisposable, ISigner
 {
-    /// <summary>The length of a secret in bytes.</summary>
     internal const int SecretBytes = 32;
 
     private readonly ECParameters _parameters;
@@ -32,7 +31,6 @@ public sealed class KeyPair : IDisposable, ISigner
         _keys.Return(key);
     }
 
-    /// <summary>The public key.</summary>
     internal PublicKey PublicKey { get; }
 
     PublicKey ISigner.PublicKey => PublicKey;

@@ -13,7 +13,6 @@ namespace OrleansPbft;
 /// </summary>
 internal readonly record struct PublicKey
 {
-    /// <summary>Length in bytes.</summary>
     internal const int Bytes = EnvelopeEncoding.KeyBytes;
 
     private const int CoordinateBytes = Bytes / 2;
@@ -28,7 +27,6 @@ internal readonly record struct PublicKey
         _coordinates = Vector512.Create(bytes);
     }
 
-    /// <summary>The id of the client with this key.</summary>
     public ClientId ClientId
     {
         get

@@ -47,10 +47,8 @@ internal sealed class PairKeys
 
     private static ReadOnlySpan<byte> Tag => "OrleansPbft/1 session keys\0"u8;
 
-    /// <summary>The key for what this side sends.</summary>
     public SessionMacKey Sending { get; }
 
-    /// <summary>The key for what this side receives.</summary>
     public SessionMacKey Receiving { get; }
 
     /// <summary>Zeroes both keys. They cannot be used any more.</summary>

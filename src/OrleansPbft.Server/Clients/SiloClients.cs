@@ -46,7 +46,6 @@ internal sealed class SiloClients(
     /// </summary>
     public GrainClient Application => _application?.Value ?? Grains;
 
-    /// <summary>The key with which <see cref="Application"/> signs.</summary>
     public KeyPair ApplicationKey => _applicationKey ?? callerKey.Keys;
 
     /// <summary>Calls the configuration service. Not available in a local cluster.</summary>

@@ -59,7 +59,6 @@ internal sealed class CurrentEpoch(
 {
     private volatile SiloEpoch _value = new(first, kind, options.Value, time);
 
-    /// <summary>Raised after the current epoch has changed.</summary>
     public event Action? Changed;
 
     public SiloEpoch Value => _value;

@@ -42,7 +42,6 @@ internal interface IReplicaGrain : IGrainWithIntegerKey
     [Alias("Answer")]
     Task<ImmutableArray<UInt128>> Answer(ImmutableArray<ClientReply> replies);
 
-    /// <summary>Gets the status of this replica.</summary>
     [Alias("GetStatus")]
     Task<ReplicaStatusDocument> GetStatus();
 
@@ -72,7 +71,6 @@ internal interface IReplicaGrain : IGrainWithIntegerKey
     [Alias("GetTrace")]
     Task<TraceDocument?> GetTrace(string id);
 
-    /// <summary>Gets this replica's injected fault.</summary>
     [Alias("GetFault")]
     Task<FaultDocument> GetFault();
 

@@ -43,7 +43,6 @@ internal sealed class EndpointServer : IHostedService, IAsyncDisposable
 
     public IServiceProvider Services => _server.Services;
 
-    /// <summary>All endpoints that the server has mapped.</summary>
     public IEnumerable<Endpoint> Endpoints => Services.GetRequiredService<EndpointDataSource>().Endpoints;
 
     public async Task StartAsync(CancellationToken cancellationToken)

@@ -12,7 +12,6 @@ internal sealed class JournaledBatches
     private readonly Dictionary<Digest, Batch> _batches = new() { [BatchEncoding.Null.Digest] = BatchEncoding.Null };
     private readonly Dictionary<SequenceNumber, JournalRecord> _chosen = [];
 
-    /// <summary>The highest sequence number that any journal mentions.</summary>
     public SequenceNumber Highest { get; private set; }
 
     /// <summary>

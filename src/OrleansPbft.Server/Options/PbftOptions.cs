@@ -18,7 +18,6 @@ namespace OrleansPbft;
 /// </remarks>
 public sealed class PbftOptions
 {
-    /// <summary>The section's name.</summary>
     internal const string Section = "Pbft";
 
     /// <summary>

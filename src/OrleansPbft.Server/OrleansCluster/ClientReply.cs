@@ -6,7 +6,6 @@ namespace OrleansPbft.Server;
 [Alias("OrleansPbft.ClientReply")]
 internal readonly struct ClientReply
 {
-    /// <summary>The client's id.</summary>
     [Id(0)]
     public UInt128 Client { get; init; }
 

@@ -25,7 +25,6 @@ internal sealed class ReplicaPlacement(CurrentEpoch epochs, ReplicaSilos silos) 
     /// </summary>
     private const long NonMemberKey = -1;
 
-    /// <summary>Returns the key of this silo's own replica grain in the given epoch.</summary>
     public static long OwnKeyIn(EpochContext cluster) =>
         cluster.Hosted is [var own] ? cluster.GrainKeyOf(own) : NonMemberKey;
 

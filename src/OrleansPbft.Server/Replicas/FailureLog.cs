@@ -29,7 +29,6 @@ internal sealed class FailureLog(TimeProvider time, ILogger<FailureLog> log)
     private long _periodBegan;
     private long _suppressed;
 
-    /// <summary>Logs the failure of an operation.</summary>
     public void Report(ReadOnlySpan<byte> operation, ClientId caller, Exception failure)
     {
         if (IsExplained(failure))

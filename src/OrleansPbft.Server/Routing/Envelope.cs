@@ -22,7 +22,6 @@ internal struct Envelope(
     IMessage? verified = null
 )
 {
-    /// <summary>The <see cref="Origin"/> of envelopes that come from clients.</summary>
     public const int FromClients = -1;
 
     // Boxed, because Orleans allocates room for each envelope, and few have a context.

@@ -41,7 +41,6 @@ internal sealed class ReplyRouter(int maxClients = 65_536)
     public bool TryRegisterRequest(ReadOnlyMemory<byte> request, IReplySink sink) =>
         _byRequest.TryAdd(request, sink, static target => new WeakReference<IReplySink>(target));
 
-    /// <summary>Removes a listener for the client's replies.</summary>
     public void Unregister(ClientId client, IReplySink sink)
     {
         lock (_writing)

@@ -84,7 +84,6 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
     /// <summary>False only in tests whose client ids have no keys.</summary>
     public bool RequiresConsent { get; init; } = true;
 
-    /// <summary>The rows of the listed clients.</summary>
     public static KeyRange ListedRows => new([], Encoding.UTF8.GetBytes(InheritedPrefix));
 
     /// <summary>Opens the table of a stored list, to read or change it outside a replica.</summary>

@@ -74,7 +74,6 @@ internal sealed class ClusterConfiguration
             throw Invalid("setting-unknown", unknown);
     }
 
-    /// <summary>All settings, by name.</summary>
     public ImmutableSortedDictionary<string, string> Settings { get; }
 
     public Digest Digest { get; }
@@ -191,7 +190,6 @@ internal sealed class ClusterConfiguration
             ])
         );
 
-    /// <summary>Converts the agreed options to the settings of a configuration.</summary>
     public static IEnumerable<KeyValuePair<string, string>> SettingsOf(ProtocolOptions options) =>
         AgreedParameters.Names.Zip(AgreedParameters.ValuesOf(options), static (name, value) =>
             KeyValuePair.Create(Setting.Option + name, Format(value))

@@ -46,7 +46,6 @@ internal sealed class ClusterFile
         Certificates = certificates;
     }
 
-    /// <summary>The configuration of each epoch.</summary>
     public IReadOnlyList<ClusterConfiguration> Configurations => new LazyList(_configurations);
 
     /// <summary>
@@ -115,7 +114,6 @@ internal sealed class ClusterFile
             );
     }
 
-    /// <summary>The file as it was in an earlier epoch.</summary>
     public ClusterFile UpTo(long epoch) =>
         new(_configurations.GetRange(0, (int)epoch + 1), Signatures, Certificates.GetRange(0, (int)epoch));
 
@@ -150,7 +148,6 @@ internal sealed class ClusterFile
             Unsigned is [] ? null : ClientProofs
         );
 
-    /// <summary>Returns the file's contents as indented JSON.</summary>
     public string ToJson() => _json ??= EpochJson.Indent(ToContent(), EpochJson.Default.ClusterFileContent);
 
     /// <summary>Saves the file, replacing any existing file at the path.</summary>

@@ -258,7 +258,6 @@ internal sealed record ConfigurationProposal(
     /// <summary>How long silos have to answer Ready. A later answer begins a new round for all of them.</summary>
     public static readonly TimeSpan RoundLength = TimeSpan.FromSeconds(30);
 
-    /// <summary>The name of the member that made the proposal with this id.</summary>
     public static string ProposerOf(string id) => id[..Math.Max(0, id.LastIndexOf('-'))];
 
     /// <summary>If a quorum has approved, begins a new round. Earlier Ready answers no longer count.</summary>

@@ -24,7 +24,6 @@ internal sealed record Member(
 {
     public PublicKey[] Keys => [AdminKey, IdentityKey, VotingKey];
 
-    /// <summary>The settings that describe this member in a configuration.</summary>
     public IEnumerable<KeyValuePair<string, string>> Settings =>
         [
             new(Setting.AddressOf(Name), Address.ToString()),

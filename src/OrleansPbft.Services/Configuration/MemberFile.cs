@@ -26,7 +26,6 @@ internal sealed record MemberFile(
 {
     private const int CurrentVersion = 1;
 
-    /// <summary>The version of the file's format.</summary>
     public int Version { get; init; } = CurrentVersion;
 
     /// <summary>

@@ -42,14 +42,12 @@ internal sealed class RoleAuthorityList : IEnumerable<ClientId>
     /// <summary>The keys that may give any name and any role, in ascending order.</summary>
     public ImmutableArray<ClientId> Unconfined { get; }
 
-    /// <summary>The domains, by name.</summary>
     public ImmutableArray<Domain> Domains { get; }
 
     public bool HasDomains => !Domains.IsEmpty;
 
     public bool IsEmpty => Unconfined.IsEmpty && !HasDomains;
 
-    /// <summary>The list as settings of a <see cref="ClusterConfiguration"/>.</summary>
     public IEnumerable<KeyValuePair<string, string>> Settings =>
         Unconfined.IsEmpty
             ? Domains.SelectMany(static domain =>

@@ -16,7 +16,6 @@ internal sealed class KeyValueStore : IStateMachine, ICountedService, ILedgerAcc
     /// <summary>The longest key, in bytes of UTF-8.</summary>
     public const int MaxKeyBytes = 1024;
 
-    /// <summary>The longest value, in bytes.</summary>
     public const int MaxValueBytes = 64 << 10;
 
     /// <summary>The maximum number of entries that one range read returns.</summary>

@@ -3,7 +3,6 @@ namespace OrleansPbft.Storage;
 /// <summary>An open file of a journal. Used by one thread at a time.</summary>
 internal interface IJournalFile : IDisposable
 {
-    /// <summary>The file's length in bytes.</summary>
     long Length { get; }
 
     /// <summary>Reads from <paramref name="offset"/> on.</summary>

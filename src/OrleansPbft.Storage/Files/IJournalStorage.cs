@@ -11,7 +11,6 @@ namespace OrleansPbft.Storage;
 /// </remarks>
 internal interface IJournalStorage
 {
-    /// <summary>The path of the directory.</summary>
     string Name { get; }
 
     /// <summary>The names of all files, in ordinal order. Empty if the directory does not exist.</summary>
@@ -23,7 +22,6 @@ internal interface IJournalStorage
     /// <exception cref="StorageFullException">The disk is full.</exception>
     IJournalFile Create(string name);
 
-    /// <summary>Opens a file that exists, to read it.</summary>
     IJournalFile Open(string name);
 
     /// <summary>

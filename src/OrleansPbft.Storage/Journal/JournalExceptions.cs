@@ -55,7 +55,6 @@ internal sealed class JournalDamagedException(string file, long offset, string p
     /// <summary>The file, with its path.</summary>
     public string File { get; } = file;
 
-    /// <summary>The offset in the file, in bytes.</summary>
     public long Offset { get; } = offset;
 
     public string Problem { get; } = problem;

@@ -22,7 +22,6 @@ internal sealed class LocalRestore
         _members = backup.IsLocal ? null : StateRecovery.ConfigurationAfter(State, backup.Cluster);
     }
 
-    /// <summary>The state in the backup.</summary>
     public StateSnapshot State { get; }
 
     /// <summary>The agreed time with which the new cluster begins.</summary>

@@ -24,7 +24,6 @@ internal sealed record OfflineTask(RecoverySources Sources, bool IsRecovery)
     /// <summary>The recovered state, in the format of a backup.</summary>
     public const string StateFile = "state.pbft";
 
-    /// <summary>The journal directory of a rehearsal.</summary>
     public const string RehearsalFolder = "rehearsal";
 
     private const string ProgressFile = "progress";
@@ -41,7 +40,6 @@ internal sealed record OfflineTask(RecoverySources Sources, bool IsRecovery)
     /// <summary>True if the imported lines may have data that the classes remove.</summary>
     public bool AllowsRemovals { get; init; }
 
-    /// <summary>The founders' <see cref="PastChoice"/>s.</summary>
     public string[]? PastChoices { get; init; }
 
     /// <summary>For an import, the member of each founder's silo, by the id of its client key.</summary>

@@ -24,7 +24,6 @@ internal sealed class RecoveryStorage : IDisposable
             ? Keep(new RocksEngine(source.Name, isReadOnly: true, RocksEngine.OriginalName))
             : null;
 
-    /// <summary>Creates an empty storage.</summary>
     public IStateStorage Create()
     {
         _own.Add(Keep(new DirectoryStorage(_temporary.CreateSubdirectory($"{_own.Count}").FullName).CreateEngine()));

@@ -17,7 +17,6 @@ namespace OrleansPbft.Storage;
 internal sealed class RocksEngine(string parent, bool isReadOnly, string name = RocksEngine.DirectoryName)
     : IStorageEngine
 {
-    /// <summary>The name of the subdirectory.</summary>
     public const string DirectoryName = "state";
 
     /// <summary>

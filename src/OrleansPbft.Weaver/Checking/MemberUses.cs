@@ -16,7 +16,6 @@ internal sealed class MemberUses(IEnumerable<ModuleDefinition> modules)
         .Where(static place => place.Instruction.Operand is FieldReference or MethodReference)
         .ToLookup(static place => ((MemberReference)place.Instruction.Operand).Name);
 
-    /// <summary>The instructions that name a field or a method.</summary>
     public IEnumerable<InstructionSite> Of(IMemberDefinition member) =>
         Of(member.Name).Where(use => ((MemberReference)use.Instruction.Operand).Resolve() == member);
 

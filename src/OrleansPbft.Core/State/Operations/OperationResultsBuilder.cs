@@ -49,7 +49,6 @@ internal sealed class OperationResultsBuilder(ProtocolOptions options) : IBuffer
         _room = 0;
     }
 
-    /// <summary>Adds a result that is already complete.</summary>
     public void Add(ExecutionStatus status, ReadOnlySpan<byte> data)
     {
         StartResult();
@@ -90,7 +89,6 @@ internal sealed class OperationResultsBuilder(ProtocolOptions options) : IBuffer
         _length += OperationResults.LedgerIndexBytes;
     }
 
-    /// <summary>Copies the results into a new array.</summary>
     public byte[] ToArray() => _buffer.AsSpan(0, _length).ToArray();
 
     public void Advance(int count)

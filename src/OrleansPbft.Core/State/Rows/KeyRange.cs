@@ -12,7 +12,6 @@ internal readonly record struct KeyRange(byte[] From, byte[]? To)
 
     public bool IsEmpty => !IsBelowEnd(From);
 
-    /// <summary>The keys that begin with a prefix.</summary>
     public static KeyRange OfPrefix(ReadOnlySpan<byte> prefix) =>
         new(
             prefix.ToArray(),

@@ -27,10 +27,8 @@ internal sealed class LtHash
     // the sum once is cheaper than reordering each element.
     private byte[]? _interleaved;
 
-    /// <summary>Creates the hash of the empty set.</summary>
     public LtHash() => _lanes = new byte[Bytes];
 
-    /// <summary>Copies an <see cref="Encoded"/> hash.</summary>
     public LtHash(ReadOnlySpan<byte> encoded) => _lanes = encoded[..Bytes].ToArray();
 
     /// <summary>How many elements this thread has hashed, and how many bytes they had.</summary>

@@ -26,7 +26,6 @@ internal readonly struct Row
     private readonly int _start;
     private readonly int _length;
 
-    /// <summary>Copies the key and the value.</summary>
     public Row(ReadOnlySpan<byte> key, long version, ReadOnlySpan<byte> value)
         : this(key, version, value, (uint)value.Length) { }
 

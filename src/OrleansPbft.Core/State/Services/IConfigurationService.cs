@@ -11,7 +11,6 @@ internal interface IConfigurationService
     /// <summary>The service's name in a cluster's list of services, where it comes last.</summary>
     const string ServiceName = "Configuration";
 
-    /// <summary>The name of its table in the state.</summary>
     const string TableName = ServiceName + "/1";
 
     /// <summary>

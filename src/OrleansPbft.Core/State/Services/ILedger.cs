@@ -11,7 +11,6 @@ internal interface ILedger
     /// </summary>
     const string ServiceName = "TransparencyLog";
 
-    /// <summary>The name of its table in the state.</summary>
     const string TableName = ServiceName + "/1";
 
     /// <summary>Appends the ledger to a comma-separated list of services, if the options enable the ledger.</summary>

@@ -7,7 +7,6 @@ namespace OrleansPbft.Core;
 /// </summary>
 internal static class ServiceAddress
 {
-    /// <summary>The most services of a cluster.</summary>
     public const int MaxServices = StateHeader.MaxTables - 1; // one table is that of the sessions
 
     // No operation of a built-in service begins with such a byte, so an operation without an address is noticed.

@@ -55,7 +55,6 @@ internal sealed class Session(StateTable table, SessionId id, ClientId client, i
     /// </summary>
     public long Highest { get; private set; }
 
-    /// <summary>The bytes of all results that the session keeps.</summary>
     public int ResultBytes { get; private set; }
 
     /// <summary>
@@ -73,7 +72,6 @@ internal sealed class Session(StateTable table, SessionId id, ClientId client, i
         return Find(number) is null ? RequestState.New : RequestState.Executed;
     }
 
-    /// <summary>The reply kept for an executed number.</summary>
     public CachedReply ReplyOf(long number) =>
         Find(number) is { } row && TryDecode(row, out _, out var reply)
             ? reply

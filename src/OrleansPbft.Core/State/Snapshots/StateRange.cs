@@ -33,7 +33,6 @@ internal sealed record StateRange(byte Table, KeyRange Keys, long Count, long Si
     public static StateRange Of(byte table, KeyRange keys, long count, long size, LtHash hash) =>
         new(table, keys, count, size, hash.Checksum) { Hash = hash };
 
-    /// <summary>The only range of an empty table.</summary>
     public static StateRange Empty(byte table) => Of(table, KeyRange.All, 0, 0, new());
 
     /// <summary>Encodes the index of a state: all its ranges, in order.</summary>

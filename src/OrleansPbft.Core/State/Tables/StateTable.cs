@@ -25,7 +25,6 @@ internal readonly record struct TableSavepoint(int Writes, ImmutableArray<byte> 
 /// </remarks>
 internal sealed class StateTable
 {
-    /// <summary>The most bytes a header takes.</summary>
     public const int MaxHeaderBytes = 1024;
 
     private readonly WriteSet _writes = new();
@@ -37,7 +36,6 @@ internal sealed class StateTable
     private RecentRows _recent;
     private QueueHeads? _heads; // of the base, which does not change until the next Rebase
 
-    /// <summary>Starts empty.</summary>
     public StateTable() { }
 
     public StateTable(TableBuffer committed, TableLease? lease = null)

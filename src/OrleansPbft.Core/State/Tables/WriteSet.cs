@@ -21,7 +21,6 @@ internal sealed class WriteSet
     private KeyBuckets _sortedBuckets; // _sorted has only their keys
     private int _sortedCount;
 
-    /// <summary>The length of the log.</summary>
     public int Count => _log.Count;
 
     /// <summary>About how many bytes the log keeps in memory, with the rows that were replaced.</summary>

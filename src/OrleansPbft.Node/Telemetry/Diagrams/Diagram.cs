@@ -42,7 +42,6 @@ internal sealed class Diagram(DiagramScope scope, TraceDocument head)
         };
     }
 
-    /// <summary>Creates the entry for a list of diagrams.</summary>
     public TraceSummaryDocument ToSummary()
     {
         var (start, end) = Span();

@@ -6,7 +6,6 @@ namespace OrleansPbft.Node;
 /// <summary>Turns events into sentences.</summary>
 internal static class EventFormatter
 {
-    /// <summary>Creates the document of an event for the HTTP API.</summary>
     public static EventDocument Describe(in RecordedEvent what) =>
         new(
             what.Id,

@@ -11,7 +11,6 @@ internal sealed class PeerProgress(int replicas)
 {
     private readonly long[] _heard = new long[replicas];
 
-    /// <summary>The number of replicas.</summary>
     public int Count => _heard.Length;
 
     public void OnInput(in Input input)

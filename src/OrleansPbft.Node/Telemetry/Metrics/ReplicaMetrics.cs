@@ -133,7 +133,6 @@ internal sealed class ReplicaMetrics(Meter meter) : IDisposable
     public ReplicaMetrics()
         : this(new(PbftTelemetry.Name)) { }
 
-    /// <summary>The meter that publishes the metrics.</summary>
     public Meter Meter => meter;
 
     /// <summary>

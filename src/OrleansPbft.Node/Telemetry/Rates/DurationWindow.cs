@@ -23,7 +23,6 @@ internal sealed class DurationWindow
     /// <summary>Creates an empty histogram for use with <see cref="SumTo"/>.</summary>
     public static LongHistogram MakeSum() => new(LongestUs, numberOfSignificantValueDigits: 1);
 
-    /// <summary>Counts a duration.</summary>
     public void Add(long nowUs, long tookUs)
     {
         var second = nowUs / 1_000_000;

@@ -39,7 +39,6 @@ internal sealed class ReplicaRates(ReplicaId replica, Lock gate)
         }
     }
 
-    /// <summary>Counts an executed batch.</summary>
     public void AddBatch(long sequence, long nowUs, int requests, long operations)
     {
         _executed = Math.Max(_executed, sequence);
@@ -65,7 +64,6 @@ internal sealed class ReplicaRates(ReplicaId replica, Lock gate)
             _flushes.Add(ended.Microseconds, ended.Microseconds - began.Microseconds);
     }
 
-    /// <summary>Gets what was executed in one second.</summary>
     public SecondOfWork WorkOf(long number)
     {
         lock (gate)
@@ -99,7 +97,6 @@ internal sealed class ReplicaRates(ReplicaId replica, Lock gate)
             _flushes.SumTo(sum, first, last);
     }
 
-    /// <summary>What was executed in one second.</summary>
     internal struct SecondOfWork
     {
         /// <summary>The second, counted from 1970.</summary>
@@ -108,10 +105,8 @@ internal sealed class ReplicaRates(ReplicaId replica, Lock gate)
         /// <summary>Batches that held at least one request.</summary>
         public long Batches;
 
-        /// <summary>The number of executed requests.</summary>
         public long Requests;
 
-        /// <summary>The number of operations in the executed requests.</summary>
         public long Operations;
     }
 }

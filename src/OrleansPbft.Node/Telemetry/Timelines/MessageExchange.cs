@@ -30,7 +30,6 @@ internal struct SentMessage
     /// <summary>When the message was sent, or would have been sent without an injected fault.</summary>
     public long At;
 
-    /// <summary>The message's view.</summary>
     public long View;
 
     /// <summary>The first bytes of the digest in the message, or a hash of the message's content.</summary>
@@ -67,7 +66,6 @@ internal struct ReceivedMessage
     /// <summary>When the message first arrived.</summary>
     public long At;
 
-    /// <summary>The message's view.</summary>
     public long View;
 
     /// <summary>The first bytes of the digest in the message, or a hash of the message's content.</summary>

@@ -273,7 +273,6 @@ internal sealed class ReplicaTimelines
         }
     }
 
-    /// <summary>Records that the replica reached a checkpoint.</summary>
     public void OnCheckpointTaken(SequenceNumber sequence, Batch? batch, Instant now)
     {
         lock (_gate)

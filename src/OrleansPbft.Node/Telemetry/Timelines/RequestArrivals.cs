@@ -7,19 +7,16 @@ internal struct RequestArrival
 {
     public RequestId Id;
 
-    /// <summary>When the request arrived from its client.</summary>
     public long FromClientAt;
 
     /// <summary>When the first copy came from another replica.</summary>
     public long ForwardedAt;
 
-    /// <summary>The replicas that forwarded the request to this replica.</summary>
     public ReplicaSet ForwardedBy;
 
     /// <summary>When this replica forwarded the request.</summary>
     public long RelayedAt;
 
-    /// <summary>The replica to which this replica forwarded the request.</summary>
     public int RelayedTo;
 
     /// <summary>When the request first arrived, from any sender; 0 if it has not arrived.</summary>

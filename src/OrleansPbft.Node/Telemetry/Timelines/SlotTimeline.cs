@@ -30,7 +30,6 @@ internal sealed class SlotTimeline(int replicas) : Timeline
     /// <summary>The view in which the slot reached its current phase.</summary>
     public long View { get; set; }
 
-    /// <summary>When the current phase began.</summary>
     public long PhaseBeganAt { get; set; }
 
     /// <summary>When the proposal was accepted into the log.</summary>

@@ -32,7 +32,6 @@ internal sealed class ViewTimeline(int replicas) : Timeline
         : Suspicion.At == 0 ? "Joined"
         : Suspicion.Cause.ToString();
 
-    /// <summary>All values of <see cref="Cause"/>.</summary>
     public static string[] Causes => ["Shown", "Joined", .. Enum.GetNames<SuspicionCause>()];
 
     public override Timeline Copy()

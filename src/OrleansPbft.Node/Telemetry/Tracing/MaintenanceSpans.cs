@@ -28,7 +28,6 @@ internal sealed class MaintenanceSpans(
     private PendingSpan? _transfer;
     private bool _isDiverged; // the state differs from a quorum's, and no state transfer has begun yet
 
-    /// <summary>Writes the span of a recovery from the journal.</summary>
     public void OnRecovered(Instant began, Instant ended, SequenceNumber lastExecuted, SequenceNumber stableCheckpoint)
     {
         if (!_source.HasListeners())
@@ -51,7 +50,6 @@ internal sealed class MaintenanceSpans(
             _missed = message.NewView.View;
     }
 
-    /// <summary>Handles an event of the protocol.</summary>
     public void OnEvent(in ProtocolEvent what, Instant now)
     {
         switch (what.Kind)

@@ -24,7 +24,6 @@ internal sealed class PendingSpan(
     /// <summary>What failed; null if nothing did.</summary>
     public string? Error { get; set; }
 
-    /// <summary>Adds an event to the span.</summary>
     public void Add(string what, Instant at, (string Name, object Value) tag)
     {
         if (_events.Count < MaxEvents)

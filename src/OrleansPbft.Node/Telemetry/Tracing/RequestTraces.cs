@@ -32,7 +32,6 @@ internal sealed class RequestTraces(ActivitySource source)
 
     public int Count => _traces.Count;
 
-    /// <summary>Remembers the trace context with which a request has arrived.</summary>
     public void OnArrived(RequestId request, ActivityContext trace, Instant at)
     {
         if (trace != default && !TryAdd(request, trace, at))

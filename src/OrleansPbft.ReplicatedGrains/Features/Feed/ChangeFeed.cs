@@ -11,7 +11,6 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </remarks>
 internal sealed class ChangeFeed(ServiceState state, GrainClasses classes, GrainFormat format)
 {
-    /// <summary>The name of the feed's <see cref="EventLog"/>.</summary>
     public const string Log = "~changes";
 
     /// <summary>FormatVersion 1 has fed no state that has its default, so raising the version fills all tables again.</summary>

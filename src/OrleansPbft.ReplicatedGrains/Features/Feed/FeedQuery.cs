@@ -111,7 +111,6 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
         return new(page.Bytes.WrittenSpan.ToArray(), Next: null);
     }
 
-    /// <summary>Reads a part of the current value at a key.</summary>
     public ValuePart ReadPart(string key, int offset) => Find(key).PartAt(offset);
 
     /// <summary>Reads a part of the value that has a digest. The part has no bytes if that value is gone.</summary>

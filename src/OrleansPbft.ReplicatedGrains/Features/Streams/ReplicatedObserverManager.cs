@@ -132,7 +132,6 @@ public class ReplicatedObserverManager<TIdentity, TObserver> : IEnumerable<TObse
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-    /// <summary>Charges for hashing an identity.</summary>
     private static TIdentity Charged(TIdentity id)
     {
         Costs.Scan(id is string text ? text.Length : 0);

@@ -23,7 +23,6 @@ internal static class ReplicaProtocol
     /// <summary>The name of this version of the protocol, in the header <c>Upgrade</c>.</summary>
     public const string Version = "orleans-pbft.replica.v9";
 
-    /// <summary>The header with the reason for a refusal.</summary>
     public const string RefusedHeader = "Pbft-Refused";
 
     // The kinds of notices. Their numbers continue after the kinds that LinkNotice defines.

@@ -20,7 +20,6 @@ internal static class FileNames
     /// </summary>
     public const string StatesDiffer = "states-differ";
 
-    /// <summary>The file of <see cref="JournalPositions"/>.</summary>
     public const string Positions = "positions";
 
     /// <summary>A member's journal with this file is an older copy, from which no replica starts again.</summary>

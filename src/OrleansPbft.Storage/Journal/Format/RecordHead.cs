@@ -22,12 +22,10 @@ internal readonly record struct RecordHead(byte Kind, int Length, uint BodyCheck
 
     private const int NonceOffset = 32;
 
-    /// <summary>Bytes of the whole record.</summary>
     public long FrameBytes => FrameBytesOf(Length);
 
     public static long FrameBytesOf(int length) => Bytes + Padded(length);
 
-    /// <summary>A body's length with its padding.</summary>
     public static long Padded(int length) => ((long)length + 7) & ~7L;
 
     public void Write(Span<byte> destination, ulong nonce)

@@ -55,7 +55,6 @@ internal static class RecordKinds
     public static bool IsOfJournal(byte kind) =>
         kind is Snapshot or Mark || ((kind & Repeated) != 0 && IsOfReplica((byte)(kind & ~Repeated)));
 
-    /// <summary>Returns the display name of a record kind.</summary>
     public static string NameOf(byte kind) =>
         (byte)(kind & ~Repeated) switch
         {

@@ -50,7 +50,6 @@ internal readonly record struct SegmentHead(
 
     private const int ChecksumOffset = Bytes - sizeof(uint);
 
-    /// <summary>The file offset of the seal.</summary>
     public long SealOffset => Length - RecordHead.Bytes;
 
     private static ReadOnlySpan<byte> Magic => "PBFTSEG\0"u8;

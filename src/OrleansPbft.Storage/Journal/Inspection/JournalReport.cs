@@ -22,7 +22,6 @@ internal sealed record JournalReport
     /// <summary>Describes the last process that locked the journal. Null if there is no owner file.</summary>
     public string? Owner { get; init; }
 
-    /// <summary>The journal's readable segments.</summary>
     public IReadOnlyList<InspectedSegment> Segments { get; init; } = [];
 
     /// <summary>The newest saved snapshot, or null.</summary>

@@ -22,7 +22,6 @@ internal sealed class JournalLayout
     /// <summary>The segments that are needed, in order. Empty if there is no journal yet.</summary>
     public IReadOnlyList<SegmentHead> Segments { get; private init; } = [];
 
-    /// <summary>The number of the next record to append.</summary>
     public long Next { get; private init; }
 
     /// <summary>The newest Snapshot record. Null if there is none.</summary>
@@ -166,7 +165,6 @@ internal sealed class JournalLayout
         return last.IsBlankAfterEnd ? null : new TornTail(path, last.EndOffset, last.FirstMissing);
     }
 
-    /// <summary>The result of scanning one segment on its own.</summary>
     private sealed class ScannedSegment
     {
         private readonly List<(long Number, SnapshotReference Reference)> _snapshots = [];
@@ -177,7 +175,6 @@ internal sealed class JournalLayout
 
         public JournalDamagedException? Problem { get; private init; }
 
-        /// <summary>The number of the first record that is missing.</summary>
         public long FirstMissing { get; set; }
 
         public long EndOffset { get; private set; }

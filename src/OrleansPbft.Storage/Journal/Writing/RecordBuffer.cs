@@ -17,7 +17,6 @@ internal sealed class RecordBuffer
 
     public int Count => _records.Count;
 
-    /// <summary>How many of the records are written.</summary>
     public int Written { get; set; }
 
     /// <summary>
@@ -64,7 +63,6 @@ internal sealed class RecordBuffer
     /// <summary>Computes the checksum of the body of the record that was added last.</summary>
     public void ComputeChecksum() => ComputeChecksum(_records.Count - 1);
 
-    /// <summary>Computes the checksum of a body that was changed.</summary>
     public void ComputeChecksum(int index)
     {
         var record = _records[index];

@@ -15,7 +15,6 @@ internal sealed class ReplayCoverage
     private readonly HashSet<(long Sequence, Digest Digest)> _batches = []; // the journaled batches above the snapshot
     private readonly Dictionary<long, Digest> _committed = [];
 
-    /// <summary>The sequence number of the newest snapshot.</summary>
     public long Snapshot { get; private set; }
 
     /// <summary>The last sequence number that can be executed again, starting from the newest snapshot.</summary>

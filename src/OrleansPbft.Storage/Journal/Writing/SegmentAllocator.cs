@@ -24,7 +24,6 @@ internal sealed class SegmentAllocator(
 
     private Task<IJournalFile?>? _spare;
 
-    /// <summary>The usual length of a segment.</summary>
     public int SegmentBytes => options.SegmentBytes;
 
     /// <summary>

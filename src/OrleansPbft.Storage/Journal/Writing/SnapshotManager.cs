@@ -97,7 +97,6 @@ internal sealed class SnapshotManager(BufferedStateStorage storage, JournalOptio
     /// </returns>
     public bool WriteInline() => Unwritten is { } due && TryComplete() && (due.IsFetched || _next is not null);
 
-    /// <summary>Notes that the record that names a snapshot is durable.</summary>
     public void OnRecordDurable(in SnapshotReference snapshot)
     {
         lock (_gate)

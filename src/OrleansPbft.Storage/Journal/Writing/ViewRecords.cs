@@ -40,7 +40,6 @@ internal sealed class ViewRecords
         }
     }
 
-    /// <summary>The records to repeat, in order.</summary>
     public IEnumerable<(byte Kind, byte[] Body)> All()
     {
         if (_certificate is not null)
