@@ -1,7 +1,6 @@
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using OrleansPbft.Client;
 using OrleansPbft.Core;
 using Spectre.Console.Rendering;
 

@@ -1,8 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
-using OrleansPbft.Admin;
-using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Prompt;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole;
 

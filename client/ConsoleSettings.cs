@@ -1,7 +1,4 @@
 using Microsoft.Extensions.Configuration;
-using OrleansPbft.Admin;
-using OrleansPbft.Client;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole;
 

@@ -1,7 +1,5 @@
 using System.Globalization;
 using Microsoft.Extensions.Configuration;
-using OrleansPbft.Admin;
-using OrleansPbft.Client;
 
 namespace OrleansPbft.ClientConsole;
 

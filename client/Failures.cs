@@ -1,5 +1,4 @@
 using System.Security.Cryptography;
-using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Backups;
 using OrleansPbft.ClientConsole.Clusters;
 using OrleansPbft.ClientConsole.Ledger;

@@ -1,5 +1,4 @@
 using System.Text.RegularExpressions;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole;
 

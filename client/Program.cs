@@ -1,4 +1,3 @@
-using OrleansPbft.Admin;
 using OrleansPbft.ClientConsole;
 using OrleansPbft.ClientConsole.Clusters;
 

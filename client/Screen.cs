@@ -1,5 +1,4 @@
 using System.Globalization;
-using OrleansPbft.Client;
 using Spectre.Console;
 using Spectre.Console.Rendering;
 

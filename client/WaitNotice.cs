@@ -1,5 +1,3 @@
-using OrleansPbft.Admin;
-using OrleansPbft.Client;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.ClientConsole;

@@ -1,9 +1,6 @@
 using System.Text;
 using System.Text.Json.Nodes;
-using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Security;
-using OrleansPbft.Services;
 using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Backups;

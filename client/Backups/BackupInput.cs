@@ -1,4 +1,3 @@
-using OrleansPbft.Security;
 using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Backups;

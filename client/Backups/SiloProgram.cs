@@ -1,4 +1,3 @@
-using System.CommandLine;
 using System.Diagnostics;
 using OrleansPbft.ClientConsole.Commands;
 using OrleansPbft.Storage;

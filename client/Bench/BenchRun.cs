@@ -1,8 +1,3 @@
-using OrleansPbft.Admin;
-using OrleansPbft.Client;
-using OrleansPbft.Security;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.ClientConsole.Bench;
 
 /// <summary>Runs a benchmark, from the first connection to the report.</summary>

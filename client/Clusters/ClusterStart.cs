@@ -1,5 +1,3 @@
-using System.CommandLine;
-
 namespace OrleansPbft.ClientConsole.Clusters;
 
 /// <summary>One run of 'cluster start', which starts either all requested silos or none.</summary>

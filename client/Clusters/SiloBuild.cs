@@ -1,5 +1,4 @@
 using System.Runtime.InteropServices;
-using OrleansPbft.Client;
 
 namespace OrleansPbft.ClientConsole.Clusters;
 

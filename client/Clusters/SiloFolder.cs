@@ -1,6 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole.Clusters;
 

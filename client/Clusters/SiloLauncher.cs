@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Net;
 using System.Text.RegularExpressions;
-using OrleansPbft.Client;
 
 namespace OrleansPbft.ClientConsole.Clusters;
 

@@ -1,7 +1,5 @@
 using System.Text.Json.Serialization;
-using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Commands;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Clusters;
 

@@ -1,7 +1,3 @@
-using System.CommandLine;
-using OrleansPbft.Admin;
-using OrleansPbft.Client;
-
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>status dashboard and keys token: let a browser or another program use the HTTP API as the console does.</summary>

@@ -1,7 +1,4 @@
-using System.CommandLine;
 using OrleansPbft.ClientConsole.Ledger;
-using OrleansPbft.Security;
-using OrleansPbft.Services;
 using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Commands;

@@ -1,6 +1,4 @@
-using System.CommandLine;
 using OrleansPbft.ClientConsole.Backups;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

@@ -1,4 +1,3 @@
-using System.CommandLine;
 using OrleansPbft.ClientConsole.Bench;
 
 namespace OrleansPbft.ClientConsole.Commands;

@@ -1,9 +1,6 @@
-using System.CommandLine;
 using System.Text;
 using System.Text.Json;
-using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

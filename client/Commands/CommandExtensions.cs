@@ -1,5 +1,3 @@
-using System.CommandLine;
-
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>Declares an argument or option and adds it to its command in one step, so that none is forgotten.</summary>

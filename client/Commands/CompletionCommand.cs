@@ -1,8 +1,6 @@
-using System.CommandLine;
 using System.CommandLine.Invocation;
 using System.Text;
 using OrleansPbft.ClientConsole.Prompt;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

@@ -1,7 +1,5 @@
-using System.CommandLine;
 using System.CommandLine.Completions;
 using OrleansPbft.ClientConsole.Prompt;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

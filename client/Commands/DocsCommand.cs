@@ -1,6 +1,4 @@
-using System.CommandLine;
 using System.Text;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

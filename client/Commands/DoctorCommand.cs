@@ -1,6 +1,3 @@
-using System.CommandLine;
-using OrleansPbft.Admin;
-
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>doctor: diagnoses a cluster's problems, and suggests remedies.</summary>

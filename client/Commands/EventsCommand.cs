@@ -1,7 +1,4 @@
-using System.CommandLine;
 using System.Text.Json;
-using OrleansPbft.Admin;
-using OrleansPbft.Client;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

@@ -1,8 +1,5 @@
-using System.CommandLine;
 using System.Globalization;
-using OrleansPbft.Admin;
 using OrleansPbft.Node;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

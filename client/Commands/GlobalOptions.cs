@@ -43,6 +43,7 @@ internal sealed class GlobalOptions
             root.Add(option);
     }
 
+    /// <summary>Whether to answer in JSON.</summary>
     public bool IsJson(ParseResult parse) => ValueOf(parse, _json);
 
     /// <summary>Whether this command line, or the one that opened the prompt, has --endpoint.</summary>

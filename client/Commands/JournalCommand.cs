@@ -1,4 +1,3 @@
-using System.CommandLine;
 using OrleansPbft.Core;
 using OrleansPbft.Storage;
 

@@ -1,9 +1,5 @@
-using System.CommandLine;
-using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Keys;
 using OrleansPbft.Core;
-using OrleansPbft.Security;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

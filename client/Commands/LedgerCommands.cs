@@ -1,9 +1,5 @@
-using System.CommandLine;
 using System.Text;
-using OrleansPbft.Admin;
 using OrleansPbft.ClientConsole.Ledger;
-using OrleansPbft.Security;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

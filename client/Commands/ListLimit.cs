@@ -1,5 +1,3 @@
-using System.CommandLine;
-
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>The option --limit of a command that shows the start of a list whose pages come from a silo.</summary>

@@ -1,12 +1,8 @@
-using System.CommandLine;
 using System.Text;
 using System.Text.Json.Nodes;
-using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Backups;
 using OrleansPbft.ClientConsole.Keys;
 using OrleansPbft.Core;
-using OrleansPbft.Security;
-using OrleansPbft.Services;
 using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Commands;

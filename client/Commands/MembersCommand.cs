@@ -1,10 +1,5 @@
-using System.CommandLine;
-using OrleansPbft.Admin;
-using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Keys;
 using OrleansPbft.Core;
-using OrleansPbft.Security;
-using OrleansPbft.Services;
 using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Commands;

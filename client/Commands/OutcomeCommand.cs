@@ -1,7 +1,4 @@
-using System.CommandLine;
 using System.Text.Json;
-using OrleansPbft.Client;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

@@ -1,6 +1,3 @@
-using System.CommandLine;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>The options with which 'cluster upgrade check' and 'cluster import' take <see cref="PastChoice"/>s.</summary>

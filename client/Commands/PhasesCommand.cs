@@ -1,7 +1,5 @@
-using System.CommandLine;
 using System.Globalization;
 using System.Text.Json;
-using OrleansPbft.Admin;
 using Spectre.Console;
 using Spectre.Console.Rendering;
 

@@ -1,6 +1,3 @@
-using System.CommandLine;
-using OrleansPbft.Admin;
-
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>grains quarantine: ends the quarantine of a method at the operator's own silo.</summary>

@@ -1,6 +1,3 @@
-using System.CommandLine;
-using OrleansPbft.Client;
-
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>Adds a <see cref="RangeQuery"/> to a command, after its other arguments.</summary>

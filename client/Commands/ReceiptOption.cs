@@ -1,6 +1,4 @@
-using System.CommandLine;
 using System.Text;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

@@ -1,10 +1,7 @@
-using System.CommandLine;
 using System.Text.Json.Nodes;
 using OrleansPbft.ClientConsole.Backups;
 using OrleansPbft.ClientConsole.Keys;
 using OrleansPbft.Core;
-using OrleansPbft.Security;
-using OrleansPbft.Services;
 using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Commands;

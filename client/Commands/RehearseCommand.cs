@@ -1,8 +1,5 @@
-using System.CommandLine;
-using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Backups;
 using OrleansPbft.ClientConsole.Clusters;
-using OrleansPbft.Services;
 using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Commands;

@@ -1,7 +1,4 @@
-using System.CommandLine;
-using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Keys;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

@@ -1,6 +1,3 @@
-using System.CommandLine;
-using OrleansPbft.Admin;
-
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>status: shows the status that each replica reports.</summary>

@@ -1,5 +1,4 @@
 using System.Text.Json;
-using OrleansPbft.Admin;
 using Spectre.Console;
 using Spectre.Console.Rendering;
 

@@ -1,10 +1,7 @@
-using System.CommandLine;
 using System.Globalization;
 using System.Text;
 using System.Text.Json.Serialization;
 using System.Text.Unicode;
-using OrleansPbft.Client;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

@@ -1,6 +1,4 @@
-using System.CommandLine;
 using System.Text.Json;
-using OrleansPbft.Admin;
 using OrleansPbft.ClientConsole.Traces;
 
 namespace OrleansPbft.ClientConsole.Commands;

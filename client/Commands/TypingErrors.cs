@@ -1,9 +1,7 @@
-using System.CommandLine;
 using System.CommandLine.Parsing;
 using System.Globalization;
 using System.Text.RegularExpressions;
 using OrleansPbft.ClientConsole.Prompt;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

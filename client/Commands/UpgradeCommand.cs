@@ -1,7 +1,4 @@
-using System.CommandLine;
 using OrleansPbft.ClientConsole.Backups;
-using OrleansPbft.Security;
-using OrleansPbft.Services;
 using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Commands;

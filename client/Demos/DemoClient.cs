@@ -1,6 +1,4 @@
-using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Demos;
 

@@ -1,6 +1,3 @@
-using OrleansPbft.Admin;
-using OrleansPbft.Client;
-
 namespace OrleansPbft.ClientConsole.Demos;
 
 /// <summary>Plays one <see cref="Demo"/>. However the demo ends, the faults that it injected are cleared.</summary>

@@ -1,7 +1,3 @@
-using OrleansPbft.Admin;
-using OrleansPbft.Client;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.ClientConsole.Demos;
 
 /// <summary>

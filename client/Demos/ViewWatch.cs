@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using OrleansPbft.Admin;
 
 namespace OrleansPbft.ClientConsole.Demos;
 

@@ -1,7 +1,6 @@
 using System.Globalization;
 using System.Text;
 using System.Text.Unicode;
-using OrleansPbft.Admin;
 using OrleansPbft.ClientConsole.Commands;
 using OrleansPbft.Core;
 

@@ -1,7 +1,4 @@
 using System.Security.Cryptography;
-using OrleansPbft.Client;
-using OrleansPbft.Security;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Keys;
 

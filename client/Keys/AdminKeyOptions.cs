@@ -1,6 +1,4 @@
-using System.CommandLine;
 using OrleansPbft.ClientConsole.Commands;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole.Keys;
 

@@ -1,7 +1,3 @@
-using OrleansPbft.Client;
-using OrleansPbft.Security;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.ClientConsole.Keys;
 
 /// <summary>

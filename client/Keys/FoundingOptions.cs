@@ -1,10 +1,6 @@
-using System.CommandLine;
 using System.Globalization;
-using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Clusters;
 using OrleansPbft.ClientConsole.Commands;
-using OrleansPbft.Security;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Keys;
 

@@ -1,7 +1,5 @@
-using System.CommandLine;
 using System.Text;
 using OrleansPbft.ClientConsole.Commands;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Keys;
 

@@ -1,6 +1,3 @@
-using OrleansPbft.Security;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.ClientConsole.Keys;
 
 /// <summary>Describes the key files and configuration files of a cluster. It never shows a private key.</summary>

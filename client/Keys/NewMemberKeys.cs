@@ -1,7 +1,5 @@
 using System.Net;
 using System.Text.Json;
-using OrleansPbft.Security;
-using OrleansPbft.Services;
 using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Keys;

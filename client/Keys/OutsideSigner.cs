@@ -1,5 +1,4 @@
 using System.Security.Cryptography;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole.Keys;
 

@@ -1,5 +1,3 @@
-using OrleansPbft.Security;
-
 namespace OrleansPbft.ClientConsole.Keys;
 
 /// <summary>Reads a signed line that people pass on, such as a consent, as it is pasted or from its file.</summary>

@@ -1,5 +1,3 @@
-using OrleansPbft.Services;
-
 namespace OrleansPbft.ClientConsole.Ledger;
 
 /// <summary>The ledger was rewritten, or has forked. More than f replicas are faulty.</summary>

@@ -1,5 +1,3 @@
-using OrleansPbft.Security;
-
 namespace OrleansPbft.ClientConsole.Prompt;
 
 /// <summary>

@@ -1,6 +1,3 @@
-using OrleansPbft.Admin;
-using OrleansPbft.Client;
-
 namespace OrleansPbft.ClientConsole.Prompt;
 
 /// <summary>

@@ -1,7 +1,5 @@
 using System.Globalization;
 using System.Text;
-using OrleansPbft.Admin;
-using OrleansPbft.Client;
 
 namespace OrleansPbft.ClientConsole.Traces;
 

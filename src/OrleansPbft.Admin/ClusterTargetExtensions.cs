@@ -1,5 +1,3 @@
-using OrleansPbft.Client;
-
 namespace OrleansPbft.Admin;
 
 /// <summary>Gets the status that the replicas of a cluster report.</summary>

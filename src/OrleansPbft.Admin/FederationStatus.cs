@@ -1,6 +1,5 @@
 using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
-using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 

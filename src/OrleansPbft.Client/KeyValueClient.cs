@@ -1,5 +1,4 @@
 using OrleansPbft.Client;
-using OrleansPbft.Services;
 
 namespace OrleansPbft;
 

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using OrleansPbft.Client;
-using OrleansPbft.Services;
 
 namespace OrleansPbft;
 

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using OrleansPbft.Security;
 using OrleansPbft.Services;
 using OrleansPbft.Storage;
 

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 

@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-using OrleansPbft.Security;
 using OrleansPbft.Storage;
 
 namespace OrleansPbft.Node;

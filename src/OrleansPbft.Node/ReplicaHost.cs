@@ -1,8 +1,5 @@
 using System.Diagnostics;
 using Microsoft.Extensions.Logging;
-using OrleansPbft.Admin;
-using OrleansPbft.Core;
-using OrleansPbft.Security;
 using OrleansPbft.Services;
 using OrleansPbft.Storage;
 

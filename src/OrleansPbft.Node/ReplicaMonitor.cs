@@ -1,7 +1,5 @@
 using System.Collections.Immutable;
 using System.Diagnostics;
-using OrleansPbft.Admin;
-using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.Node;

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging;
-using OrleansPbft.Core;
 using OrleansPbft.Storage;
 
 namespace OrleansPbft.Node;

@@ -1,7 +1,5 @@
 using System.Buffers;
 using System.Diagnostics;
-using OrleansPbft.Core;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.Node;
 

@@ -1,7 +1,3 @@
-using OrleansPbft.Core;
-using OrleansPbft.Node;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.Server;
 
 /// <summary>The server's interface to the assembly that hosts replicated grains.</summary>

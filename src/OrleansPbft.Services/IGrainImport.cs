@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Services;
 
 /// <summary>Imports the grains' lines of an export in two passes, which write and then check them.</summary>

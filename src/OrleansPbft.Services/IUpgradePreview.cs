@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Services;
 
 /// <summary>What an upgrade to this build would do to a state.</summary>

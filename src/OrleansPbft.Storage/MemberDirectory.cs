@@ -1,7 +1,3 @@
-using OrleansPbft.Core;
-using OrleansPbft.Security;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.Storage;
 
 /// <summary>What a member's voting key allows it to do in the current epoch.</summary>

@@ -1,5 +1,3 @@
-using Mono.Cecil;
-
 namespace OrleansPbft.Weaver;
 
 /// <summary>Spells compiled types and members as AllowList.txt does, and looks them up there.</summary>

@@ -1,5 +1,3 @@
-using Mono.Cecil;
-
 namespace OrleansPbft.Weaver;
 
 /// <summary>Finds the assemblies that a project references, and no others.</summary>

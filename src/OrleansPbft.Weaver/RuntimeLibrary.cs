@@ -1,5 +1,3 @@
-using Mono.Cecil;
-
 namespace OrleansPbft.Weaver;
 
 /// <summary>Finds the methods of OrleansPbft.ReplicatedGrains whose calls the weaver inserts into grain code.</summary>

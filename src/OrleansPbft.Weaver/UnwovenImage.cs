@@ -1,5 +1,4 @@
 using System.IO.Compression;
-using Mono.Cecil;
 
 namespace OrleansPbft.Weaver;
 

@@ -1,5 +1,4 @@
 using System.Text.Json;
-using OrleansPbft.Client;
 
 namespace OrleansPbft.Admin;
 

@@ -1,5 +1,3 @@
-using OrleansPbft.Client;
-
 namespace OrleansPbft.Admin;
 
 /// <summary>A replica's message log: the proposals and votes that it keeps above its stable checkpoint.</summary>

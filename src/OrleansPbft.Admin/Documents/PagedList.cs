@@ -1,6 +1,5 @@
 using System.Runtime.CompilerServices;
 using System.Text.Json.Serialization.Metadata;
-using OrleansPbft.Client;
 
 namespace OrleansPbft.Admin;
 

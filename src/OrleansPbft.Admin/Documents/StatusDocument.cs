@@ -1,7 +1,6 @@
 using System.Collections.ObjectModel;
 using System.Diagnostics.CodeAnalysis;
 using System.Text.Json.Serialization;
-using OrleansPbft.Client;
 
 namespace OrleansPbft.Admin;
 

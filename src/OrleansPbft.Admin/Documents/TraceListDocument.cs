@@ -1,5 +1,4 @@
 using System.Diagnostics.CodeAnalysis;
-using OrleansPbft.Client;
 
 namespace OrleansPbft.Admin;
 

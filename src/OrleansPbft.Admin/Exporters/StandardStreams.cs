@@ -1,5 +1,4 @@
 using System.Text;
-using OrleansPbft.Client;
 
 namespace OrleansPbft.Admin;
 

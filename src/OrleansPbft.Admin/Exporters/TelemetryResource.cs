@@ -1,6 +1,5 @@
 using System.Reflection;
 using OpenTelemetry.Resources;
-using OrleansPbft.Client;
 
 namespace OrleansPbft.Admin;
 

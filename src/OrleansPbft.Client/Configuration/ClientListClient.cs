@@ -1,6 +1,3 @@
-using OrleansPbft.Core;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.Client;
 
 /// <summary>Reads and changes the list of the clients that may use a cluster.</summary>

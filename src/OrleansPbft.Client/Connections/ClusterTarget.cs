@@ -1,6 +1,3 @@
-using OrleansPbft.Security;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.Client;
 
 /// <summary>Reaches the replicas through the gateway grains of an Orleans cluster.</summary>

@@ -1,6 +1,3 @@
-using OrleansPbft.Security;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.Client;
 
 /// <summary>The transport to the replicas of one epoch, and the mailboxes for their replies.</summary>

@@ -1,5 +1,4 @@
 using System.Security.Cryptography.X509Certificates;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 

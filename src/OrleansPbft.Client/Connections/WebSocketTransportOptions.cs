@@ -1,5 +1,4 @@
 using OrleansPbft.Client;
-using OrleansPbft.Core;
 
 namespace OrleansPbft;
 

@@ -35,6 +35,7 @@ internal sealed record GrainCall(
     GrainUser? User = null
 )
 {
+    /// <summary>The name of the service that runs replicated grains.</summary>
     public const string Service = PbftServices.Grains;
 
     public const int MaxIdChars = 200;
@@ -190,6 +191,7 @@ internal sealed record GrainCall(
     /// </summary>
     public static GrainCall LatestEvent(string log, string? key = null) => With(nameof(LatestEvent), log, key);
 
+    /// <summary>Asks for a <see cref="GrainHistoryPage"/>.</summary>
     public static GrainCall ReadHistory(string grain, string key, HistoryQuery query) =>
         With(nameof(ReadHistory), grain, key, query);
 
@@ -268,6 +270,7 @@ internal sealed record GrainCall(
     /// <summary>Replaces the users for whom a client may call; null for none.</summary>
     public static GrainCall AllowUsers(string client, UserGrant? users) => With(nameof(AllowUsers), client, users);
 
+    /// <summary>Removes the name and all roles of a client.</summary>
     public static GrainCall RemoveRoles(string client) => With(nameof(RemoveRoles), client);
 
     /// <inheritdoc cref="ServiceJson.DecodeOperation"/>

@@ -1,7 +1,5 @@
 using System.Runtime.CompilerServices;
 using System.Text.Json;
-using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 

@@ -3,9 +3,6 @@ using System.Buffers.Text;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
-using OrleansPbft.Core;
-using OrleansPbft.Security;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 

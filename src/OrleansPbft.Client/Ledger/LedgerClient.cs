@@ -1,8 +1,6 @@
 using System.Buffers;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
-using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft;
 

@@ -4,7 +4,6 @@ using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Unicode;
 using OrleansPbft.Client;
-using OrleansPbft.Services;
 
 namespace OrleansPbft;
 

@@ -1,8 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Text;
 using OrleansPbft.Client;
-using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft;
 

@@ -1,6 +1,4 @@
 using System.Diagnostics;
-using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 

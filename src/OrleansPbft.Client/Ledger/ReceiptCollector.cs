@@ -1,6 +1,4 @@
 using System.Collections.Immutable;
-using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Threading.Channels;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Client;
 

@@ -1,6 +1,4 @@
 using System.Collections.Concurrent;
-using OrleansPbft.Core;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.Client;
 

@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Client;
 

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Security.Cryptography;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Client;
 

@@ -3,7 +3,6 @@ using System.Net;
 using System.Net.Sockets;
 using System.Runtime.CompilerServices;
 using System.Threading.Tasks.Sources;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.Client;
 

@@ -1,7 +1,4 @@
 using System.Diagnostics;
-using OrleansPbft.Core;
-using OrleansPbft.Security;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 

@@ -1,6 +1,4 @@
 using System.Diagnostics;
-using OrleansPbft.Core;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.Client;
 

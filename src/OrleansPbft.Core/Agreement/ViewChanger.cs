@@ -1,5 +1,3 @@
-using System.Collections.Immutable;
-
 namespace OrleansPbft.Core;
 
 /// <summary>A batch that a view re-proposes and this replica lacks.</summary>

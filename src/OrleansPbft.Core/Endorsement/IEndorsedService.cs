@@ -45,6 +45,7 @@ internal interface ICallRunner
 /// <summary>Is notified of agreed outcomes on the replica's thread. Runs no application code.</summary>
 internal interface IOutcomeApplier
 {
+    /// <summary>The replica's table of the service.</summary>
     StateTable State { get; }
 
     /// <summary>The replica has written an outcome's rows and header. The ledger will record the call next.</summary>

@@ -1,5 +1,3 @@
-using System.Collections.Immutable;
-
 namespace OrleansPbft.Core;
 
 /// <summary>What a <see cref="ReadJob"/> has computed for one read.</summary>

@@ -1,5 +1,3 @@
-using System.Collections.Immutable;
-
 namespace OrleansPbft.Core;
 
 /// <summary>The agreed outcomes of the calls in the batch that is being executed, by position.</summary>

@@ -1,5 +1,3 @@
-using System.Collections.Immutable;
-
 namespace OrleansPbft.Core;
 
 /// <summary>Opens trials and reads of the endorsed service on a replica's state, and names their calls.</summary>

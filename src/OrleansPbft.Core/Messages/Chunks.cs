@@ -1,5 +1,3 @@
-using System.Collections.Immutable;
-
 namespace OrleansPbft.Core;
 
 /// <summary>The kinds of <see cref="Chunk"/>. The numbers are on the wire.</summary>

@@ -18,6 +18,7 @@ internal readonly record struct GrainFormat(int Version)
     /// <summary>Each removed value has its own time, and the members choose whether a migrated value's past stays readable.</summary>
     public bool ChoosesPasts => IsFrom(3);
 
+    /// <summary>The entries of histories have call ids.</summary>
     public bool RecordsCallIds => IsFrom(2);
 
     /// <summary>A list counts the moves of its elements, and no cursor of a page lets its reader skip an entry or a key.</summary>
@@ -47,6 +48,7 @@ internal readonly record struct GrainFormat(int Version)
     /// <summary>Work that is tried again keeps its last error, and is listed.</summary>
     public bool ListsRetries => IsFrom(3);
 
+    /// <summary>An import carries failed work.</summary>
     public bool ImportsFailedWork => IsFrom(3);
 
     /// <summary>A failed item is not retried after the removal of its publisher's type, which deletes the marks of erasures.</summary>

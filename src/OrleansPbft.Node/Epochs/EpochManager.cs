@@ -1,6 +1,4 @@
 using Microsoft.Extensions.Logging;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
 using OrleansPbft.Services;
 using OrleansPbft.Storage;
 

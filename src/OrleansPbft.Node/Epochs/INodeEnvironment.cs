@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging;
-using OrleansPbft.Client;
 using OrleansPbft.Services;
 using OrleansPbft.Storage;
 

@@ -1,7 +1,5 @@
 using System.Security.Cryptography;
 using Microsoft.Extensions.Logging;
-using OrleansPbft.Core;
-using OrleansPbft.Security;
 using OrleansPbft.Services;
 using OrleansPbft.Storage;
 

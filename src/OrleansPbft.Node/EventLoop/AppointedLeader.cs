@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Node;
 
 /// <summary>Holds a replica's current <see cref="Leader"/>. Not thread-safe.</summary>

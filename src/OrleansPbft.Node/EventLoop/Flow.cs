@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Node;
 
 /// <summary>A client key or an organisation in a <see cref="StartTimeFairQueue"/>. Not thread-safe.</summary>

@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Node;
 
 /// <summary>Runs the application's code for one replica, outside that replica's event loop.</summary>

@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Node;
 
 /// <summary>Queues each sender's <see cref="IncomingEnvelope"/>s until the loop takes them.</summary>

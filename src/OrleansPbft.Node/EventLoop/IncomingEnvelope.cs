@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 

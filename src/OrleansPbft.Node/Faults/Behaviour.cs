@@ -1,5 +1,4 @@
 using System.Runtime.InteropServices;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 

@@ -1,6 +1,3 @@
-using OrleansPbft.Core;
-using OrleansPbft.Security;
-
 namespace OrleansPbft.Node;
 
 /// <summary>Signs everything with a replica's real key, including forgeries. Thread-safe.</summary>

@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Node;
 
 /// <summary>Falsifies values deterministically, so that Byzantine replicas can agree with each other.</summary>

@@ -1,5 +1,3 @@
-using OrleansPbft.Security;
-
 namespace OrleansPbft.Node;
 
 /// <summary>Limits one kind of log entry that others can cause at will. Thread-safe.</summary>

@@ -1,6 +1,3 @@
-using OrleansPbft.Admin;
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Node;
 
 /// <summary>Describes a replica's message log for operators.</summary>

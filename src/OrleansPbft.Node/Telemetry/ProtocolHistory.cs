@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Globalization;
-using OrleansPbft.Admin;
 
 namespace OrleansPbft.Node;
 

@@ -1,6 +1,4 @@
 using Microsoft.Extensions.Logging;
-using OrleansPbft.Admin;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 

@@ -1,8 +1,5 @@
 using System.Diagnostics;
 using Microsoft.Extensions.Logging;
-using OrleansPbft.Admin;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 

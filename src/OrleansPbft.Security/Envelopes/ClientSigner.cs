@@ -1,7 +1,6 @@
 using System.Buffers.Binary;
 using System.Collections.Immutable;
 using System.Runtime.InteropServices;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Security;
 

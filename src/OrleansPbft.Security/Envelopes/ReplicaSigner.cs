@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Security;
 
 /// <summary>Signs the messages of one replica, and throws if a message names another sender. Thread-safe.</summary>

@@ -1,5 +1,4 @@
 using System.Collections.Frozen;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Security;
 

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Security;
 

@@ -2,7 +2,6 @@ using System.Buffers;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.Intrinsics;
 using System.Security.Cryptography;
-using OrleansPbft.Core;
 using OrleansPbft.Security;
 
 namespace OrleansPbft;

@@ -1,5 +1,4 @@
 using System.Security.Cryptography;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Security;
 

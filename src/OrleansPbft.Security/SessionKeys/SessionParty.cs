@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Security;
 
 /// <summary>One of the two parties that share MAC keys: a replica or a client of the cluster.</summary>

@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Security;
 
 /// <summary>Signs the positions of one replica's journal in one epoch, and recognizes those signatures.</summary>

@@ -1,5 +1,4 @@
 using System.Buffers;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Security;
 

@@ -1,7 +1,5 @@
 using System.Diagnostics;
 using System.Threading.Channels;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Server;
 

@@ -1,6 +1,3 @@
-using OrleansPbft.Client;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.Server;
 
 /// <summary>An <see cref="IPbftClient"/> whose methods are calls of a <see cref="ClientGrain"/>.</summary>

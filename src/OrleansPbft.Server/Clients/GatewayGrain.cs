@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using BitFaster.Caching;
 using BitFaster.Caching.Lru;
 using Orleans.Concurrency;
-using OrleansPbft.Core;
 using OrleansPbft.Gateway;
 
 namespace OrleansPbft.Server;

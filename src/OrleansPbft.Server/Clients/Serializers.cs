@@ -1,6 +1,5 @@
 using System.Text.Json;
 using Orleans.Serialization.Cloning;
-using OrleansPbft.Admin;
 
 namespace OrleansPbft.Server;
 

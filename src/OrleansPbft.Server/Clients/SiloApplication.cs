@@ -1,8 +1,6 @@
 using System.Reflection;
 using Orleans.Metadata;
-using OrleansPbft.Client;
 using OrleansPbft.Gateway;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
 

@@ -1,6 +1,3 @@
-using OrleansPbft.Core;
-using OrleansPbft.Node;
-using OrleansPbft.Services;
 using OrleansPbft.Storage;
 
 namespace OrleansPbft.Server;

@@ -1,8 +1,6 @@
 using System.Collections.Immutable;
 using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.Options;
-using OrleansPbft.Client;
-using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 

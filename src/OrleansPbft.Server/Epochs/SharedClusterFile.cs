@@ -1,6 +1,3 @@
-using OrleansPbft.Node;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.Server;
 
 /// <summary>A copy of the cluster file that all silos of an Orleans cluster with TLS read and update.</summary>

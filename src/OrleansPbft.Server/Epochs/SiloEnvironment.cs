@@ -1,9 +1,4 @@
 using Microsoft.Extensions.Options;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
-using OrleansPbft.Node;
-using OrleansPbft.Security;
-using OrleansPbft.Services;
 using OrleansPbft.Storage;
 
 namespace OrleansPbft.Server;

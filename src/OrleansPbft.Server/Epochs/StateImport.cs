@@ -1,9 +1,6 @@
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
-using OrleansPbft.Core;
-using OrleansPbft.Security;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 

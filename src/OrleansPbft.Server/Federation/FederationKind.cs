@@ -1,6 +1,4 @@
 using System.Collections.Immutable;
-using OrleansPbft.Client;
-using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 

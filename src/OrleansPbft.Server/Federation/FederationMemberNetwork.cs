@@ -1,8 +1,4 @@
 using System.Security.Cryptography.X509Certificates;
-using OrleansPbft.Admin;
-using OrleansPbft.Client;
-using OrleansPbft.Node;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 

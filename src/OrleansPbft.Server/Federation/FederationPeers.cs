@@ -1,6 +1,3 @@
-using OrleansPbft.Admin;
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

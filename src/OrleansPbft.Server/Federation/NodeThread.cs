@@ -1,6 +1,3 @@
-using OrleansPbft.Client;
-using OrleansPbft.Node;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

@@ -1,6 +1,5 @@
 using System.Threading.Channels;
 using Orleans.Concurrency;
-using OrleansPbft.Client;
 using OrleansPbft.Gateway;
 
 namespace OrleansPbft.Server;

@@ -1,7 +1,5 @@
 using System.Diagnostics;
 using Orleans.Concurrency;
-using OrleansPbft.Core;
-using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using Orleans.Concurrency;
-using OrleansPbft.Admin;
 
 namespace OrleansPbft.Server;
 

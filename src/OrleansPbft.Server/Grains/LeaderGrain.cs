@@ -1,8 +1,6 @@
 using Orleans.Concurrency;
 using Orleans.Placement;
-using OrleansPbft.Core;
 using OrleansPbft.Gateway;
-using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 

@@ -1,9 +1,7 @@
 using System.Collections.Immutable;
 using Orleans.Concurrency;
 using Orleans.Placement;
-using OrleansPbft.Admin;
 using OrleansPbft.Gateway;
-using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 

@@ -1,6 +1,4 @@
 using Microsoft.Extensions.Diagnostics.HealthChecks;
-using OrleansPbft.Admin;
-using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 

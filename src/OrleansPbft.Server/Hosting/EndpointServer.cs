@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Options;
-using OrleansPbft.Admin;
 
 namespace OrleansPbft.Server;
 

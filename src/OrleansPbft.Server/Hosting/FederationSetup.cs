@@ -1,8 +1,6 @@
 using System.Net;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Options;
-using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 

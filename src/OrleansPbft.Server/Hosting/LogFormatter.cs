@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Logging.Console;
-using OrleansPbft.Client;
 using OrleansPbft.Gateway;
 
 namespace OrleansPbft.Server;

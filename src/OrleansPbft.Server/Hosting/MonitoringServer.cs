@@ -2,9 +2,7 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Options;
 using OpenTelemetry.Metrics;
-using OrleansPbft.Admin;
 using OrleansPbft.AspNetCore;
-using OrleansPbft.Client;
 
 namespace OrleansPbft.Server;
 

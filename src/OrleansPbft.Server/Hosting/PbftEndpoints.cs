@@ -1,5 +1,3 @@
-using OrleansPbft.Client;
-using OrleansPbft.Node;
 using OrleansPbft.Server;
 
 namespace OrleansPbft;

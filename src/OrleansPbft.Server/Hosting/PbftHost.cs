@@ -1,4 +1,3 @@
-using OrleansPbft.Admin;
 using OrleansPbft.Server;
 
 namespace OrleansPbft;

@@ -3,9 +3,7 @@ using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using OrleansPbft;
-using OrleansPbft.Client;
 using OrleansPbft.Gateway;
-using OrleansPbft.Security;
 using OrleansPbft.Server;
 
 namespace Orleans.Hosting;

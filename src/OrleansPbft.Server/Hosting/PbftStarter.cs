@@ -1,6 +1,4 @@
 using Microsoft.Extensions.Options;
-using OrleansPbft.Client;
-using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 

@@ -1,6 +1,4 @@
 using Microsoft.Extensions.Options;
-using OrleansPbft.Admin;
-using OrleansPbft.Client;
 
 namespace OrleansPbft.Server;
 

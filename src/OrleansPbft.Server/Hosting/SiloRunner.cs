@@ -4,10 +4,7 @@ using Microsoft.Extensions.Configuration.Memory;
 using Microsoft.Extensions.Logging.Console;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
-using OrleansPbft.Admin;
-using OrleansPbft.Client;
 using OrleansPbft.Gateway;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
 

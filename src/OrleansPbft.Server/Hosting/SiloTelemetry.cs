@@ -1,8 +1,6 @@
 using Microsoft.Extensions.Options;
 using OpenTelemetry.Metrics;
 using OpenTelemetry.Trace;
-using OrleansPbft.Admin;
-using OrleansPbft.Client;
 
 namespace OrleansPbft.Server;
 

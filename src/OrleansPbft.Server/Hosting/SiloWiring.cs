@@ -8,11 +8,7 @@ using Orleans.Connections.Security;
 using Orleans.Metadata;
 using Orleans.Runtime.GrainDirectory;
 using Orleans.Serialization;
-using OrleansPbft.Client;
 using OrleansPbft.Gateway;
-using OrleansPbft.Node;
-using OrleansPbft.Security;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 

@@ -1,5 +1,3 @@
-using OrleansPbft.Client;
-using OrleansPbft.Core;
 using OrleansPbft.Gateway;
 
 namespace OrleansPbft.Server;

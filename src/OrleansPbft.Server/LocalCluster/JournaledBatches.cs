@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Server;
 
 /// <summary>The batches in the journals of a stopped local cluster, with which its next start will continue.</summary>

@@ -1,9 +1,5 @@
 using System.Collections.Immutable;
 using System.Security.Cryptography;
-using OrleansPbft.Core;
-using OrleansPbft.Node;
-using OrleansPbft.Security;
-using OrleansPbft.Services;
 using OrleansPbft.Storage;
 
 namespace OrleansPbft.Server;

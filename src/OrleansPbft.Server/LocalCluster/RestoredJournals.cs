@@ -1,5 +1,3 @@
-using OrleansPbft.Node;
-using OrleansPbft.Security;
 using OrleansPbft.Storage;
 
 namespace OrleansPbft.Server;

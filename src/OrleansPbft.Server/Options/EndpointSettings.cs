@@ -1,7 +1,5 @@
 using System.Globalization;
 using OrleansPbft.Gateway;
-using OrleansPbft.Security;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 

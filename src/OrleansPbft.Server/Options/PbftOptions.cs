@@ -1,9 +1,5 @@
 using Microsoft.Extensions.Options;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
-using OrleansPbft.Security;
 using OrleansPbft.Server;
-using OrleansPbft.Services;
 
 namespace OrleansPbft;
 

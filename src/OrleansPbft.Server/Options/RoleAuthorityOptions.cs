@@ -1,5 +1,3 @@
-using OrleansPbft.Services;
-
 namespace OrleansPbft;
 
 /// <summary>The keys that may assign the names and roles of one domain (see <c>pbft docs domains</c>).</summary>

@@ -1,7 +1,5 @@
 using System.ComponentModel;
 using System.Reflection;
-using OrleansPbft.Admin;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 

@@ -2,7 +2,6 @@ using Microsoft.AspNetCore.Connections;
 using Orleans.Configuration;
 using Orleans.Connections.Security;
 using OrleansPbft.Gateway;
-using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 

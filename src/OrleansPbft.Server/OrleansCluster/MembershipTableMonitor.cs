@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
-using OrleansPbft.Admin;
 
 namespace OrleansPbft.Server;
 

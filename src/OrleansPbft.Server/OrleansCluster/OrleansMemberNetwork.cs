@@ -1,8 +1,3 @@
-using OrleansPbft.Admin;
-using OrleansPbft.Client;
-using OrleansPbft.Node;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

@@ -1,6 +1,5 @@
 using Orleans.Placement;
 using Orleans.Runtime.Placement;
-using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 

@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using Orleans.Metadata;
-using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 

@@ -1,6 +1,4 @@
 using System.Runtime.InteropServices;
-using OrleansPbft.Core;
-using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 

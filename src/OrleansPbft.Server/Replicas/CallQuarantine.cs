@@ -1,8 +1,5 @@
 using System.Collections.Immutable;
 using System.Text.Json;
-using OrleansPbft.Admin;
-using OrleansPbft.Core;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
 

@@ -1,6 +1,4 @@
 using Microsoft.Win32.SafeHandles;
-using OrleansPbft.Core;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
 

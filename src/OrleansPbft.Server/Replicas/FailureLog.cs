@@ -1,6 +1,4 @@
-using OrleansPbft.Client;
 using OrleansPbft.Gateway;
-using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 

@@ -1,5 +1,3 @@
-using OrleansPbft.Node;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

@@ -1,6 +1,3 @@
-using OrleansPbft.Admin;
-using OrleansPbft.Node;
-
 namespace OrleansPbft.Server;
 
 /// <summary>Reports the size of the journals of this process's replicas, and how long their flushes take.</summary>

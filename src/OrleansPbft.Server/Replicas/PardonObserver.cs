@@ -1,6 +1,3 @@
-using OrleansPbft.Core;
-using OrleansPbft.Node;
-
 namespace OrleansPbft.Server;
 
 /// <summary>Reports executed batches to the <see cref="CallQuarantine"/>, which may then clear a suspect.</summary>

@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Server;
 
 /// <summary>The calls that a silo refuses because of some incidents, and for how long.</summary>

@@ -1,6 +1,4 @@
 using Microsoft.Extensions.Options;
-using OrleansPbft.Core;
-using OrleansPbft.Node;
 using OrleansPbft.Storage;
 
 namespace OrleansPbft.Server;

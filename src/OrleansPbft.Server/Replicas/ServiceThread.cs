@@ -1,7 +1,4 @@
 using System.Diagnostics;
-using OrleansPbft.Core;
-using OrleansPbft.Node;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 

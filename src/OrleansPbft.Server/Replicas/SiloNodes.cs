@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Diagnostics.CodeAnalysis;
-using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 

@@ -1,5 +1,3 @@
-using OrleansPbft.Node;
-
 namespace OrleansPbft.Server;
 
 /// <summary>Lets one asynchronous loop wait until it is signalled, or until a time. Any thread may signal.</summary>

@@ -1,6 +1,3 @@
-using OrleansPbft.Client;
-using OrleansPbft.Security;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

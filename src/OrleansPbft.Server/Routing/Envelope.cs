@@ -1,7 +1,5 @@
 using System.Diagnostics;
 using System.Runtime.CompilerServices;
-using OrleansPbft.Core;
-using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 

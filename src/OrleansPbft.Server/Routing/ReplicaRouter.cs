@@ -1,6 +1,4 @@
 using System.Collections.Immutable;
-using OrleansPbft.Core;
-using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 

@@ -1,6 +1,3 @@
-using OrleansPbft.Core;
-using OrleansPbft.Security;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

@@ -1,7 +1,6 @@
 using System.Net;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
 

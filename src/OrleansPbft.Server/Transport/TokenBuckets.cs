@@ -1,5 +1,3 @@
-using OrleansPbft.Security;
-
 namespace OrleansPbft.Server;
 
 /// <summary>A <see cref="TokenBucket"/> for each key, with a burst of one second's worth. Thread-safe.</summary>

@@ -1,6 +1,3 @@
-using OrleansPbft.Core;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.Server;
 
 /// <summary>The application code that this process's replicas execute.</summary>

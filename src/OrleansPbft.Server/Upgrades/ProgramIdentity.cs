@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 

@@ -2,7 +2,6 @@ using System.Buffers;
 using System.Collections.Concurrent;
 using System.Text;
 using System.Text.Json.Serialization;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 

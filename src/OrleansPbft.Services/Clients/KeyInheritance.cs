@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Services;
 
 /// <summary>What the founders of a recovered or imported cluster decide about the keys that only the earlier one listed.</summary>

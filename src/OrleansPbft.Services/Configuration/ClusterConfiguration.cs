@@ -1,7 +1,5 @@
 using System.Collections.Immutable;
 using System.Globalization;
-using OrleansPbft.Core;
-using OrleansPbft.Security;
 using static OrleansPbft.Services.ConfigurationRules;
 
 namespace OrleansPbft.Services;

@@ -1,5 +1,3 @@
-using OrleansPbft.Security;
-
 namespace OrleansPbft.Services;
 
 /// <summary>Decides whether a proposed change of the configuration is allowed, and leaves a working cluster.</summary>

@@ -1,6 +1,4 @@
 using System.Text.Json;
-using OrleansPbft.Core;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.Services;
 

@@ -1,5 +1,4 @@
 using System.Diagnostics.CodeAnalysis;
-using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft;

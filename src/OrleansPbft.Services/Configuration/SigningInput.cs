@@ -1,8 +1,6 @@
 using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
-using OrleansPbft.Core;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.Services;
 

@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Services;
 
 /// <summary>A service that knows to which organisation its clients and operations belong.</summary>

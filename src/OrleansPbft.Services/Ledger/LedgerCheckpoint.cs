@@ -4,8 +4,6 @@ using System.Globalization;
 using System.Numerics;
 using System.Security.Cryptography;
 using System.Text;
-using OrleansPbft.Core;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.Services;
 

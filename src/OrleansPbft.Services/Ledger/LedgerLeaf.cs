@@ -1,5 +1,4 @@
 using System.Text;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 

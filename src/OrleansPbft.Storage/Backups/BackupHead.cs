@@ -1,7 +1,4 @@
 using System.Text.Json.Serialization;
-using OrleansPbft.Core;
-using OrleansPbft.Security;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Storage;
 

@@ -1,7 +1,5 @@
 using System.Globalization;
 using System.Text;
-using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Storage;
 

@@ -1,5 +1,4 @@
 using Microsoft.Win32.SafeHandles;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.Storage;
 

@@ -1,5 +1,3 @@
-using OrleansPbft.Security;
-
 namespace OrleansPbft.Storage;
 
 /// <summary>A directory of the file system.</summary>

@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Storage;
 
 /// <summary>Describes in one line how far a long task on files has come, such as a recovery or an import.</summary>

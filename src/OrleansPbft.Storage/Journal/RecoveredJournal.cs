@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Storage;
 
 /// <summary>An opened journal, with the records that it contained.</summary>

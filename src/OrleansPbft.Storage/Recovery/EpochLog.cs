@@ -1,7 +1,4 @@
 using System.Collections.Immutable;
-using OrleansPbft.Core;
-using OrleansPbft.Security;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Storage;
 

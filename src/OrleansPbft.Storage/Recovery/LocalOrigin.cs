@@ -1,7 +1,5 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
-using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Storage;
 

@@ -1,7 +1,3 @@
-using OrleansPbft.Core;
-using OrleansPbft.Security;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.Storage;
 
 /// <summary>Makes the journal directory of a new local cluster from a backup, without any code of the application.</summary>

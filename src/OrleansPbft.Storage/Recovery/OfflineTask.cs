@@ -3,8 +3,6 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
 using Microsoft.Win32.SafeHandles;
-using OrleansPbft.Security;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Storage;
 

@@ -1,7 +1,5 @@
 using System.Text;
 using System.Text.Json.Nodes;
-using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Storage;
 

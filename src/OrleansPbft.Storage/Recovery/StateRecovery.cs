@@ -1,7 +1,3 @@
-using OrleansPbft.Core;
-using OrleansPbft.Security;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.Storage;
 
 /// <summary>The inputs of a disaster recovery, which are only read.</summary>

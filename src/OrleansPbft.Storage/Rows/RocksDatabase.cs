@@ -1,7 +1,6 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Runtime.InteropServices;
-using OrleansPbft.Core;
 using static OrleansPbft.Storage.RocksNative;
 
 namespace OrleansPbft.Storage;

@@ -1,6 +1,3 @@
-using OrleansPbft.Core;
-using OrleansPbft.Security;
-
 namespace OrleansPbft.Storage;
 
 /// <summary>Keeps the rows of a replica's state in RocksDB, in the subdirectory <c>state</c>.</summary>

@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using OrleansPbft.Core;
 using static OrleansPbft.Storage.RocksNative;
 
 namespace OrleansPbft.Storage;

@@ -1,6 +1,3 @@
-using Mono.Cecil;
-using Mono.Cecil.Cil;
-
 namespace OrleansPbft.Weaver;
 
 /// <summary>An index from fields and methods to the instructions that refer to them.</summary>

@@ -1,6 +1,3 @@
-using Mono.Cecil;
-using Mono.Cecil.Cil;
-
 namespace OrleansPbft.Weaver;
 
 /// <summary>Checks the members of .NET, Orleans and OrleansPbft that grain code uses, against AllowList.txt.</summary>

@@ -1,5 +1,3 @@
-using Mono.Cecil;
-
 namespace OrleansPbft.Weaver;
 
 /// <summary>The ids and texts of docs/guides/determinism.md#errors-and-warnings.</summary>

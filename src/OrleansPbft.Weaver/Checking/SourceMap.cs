@@ -1,6 +1,4 @@
 using System.Text.RegularExpressions;
-using Mono.Cecil;
-using Mono.Cecil.Cil;
 
 namespace OrleansPbft.Weaver;
 

@@ -1,5 +1,3 @@
-using Mono.Cecil;
-
 namespace OrleansPbft.Weaver;
 
 /// <summary>Knows which types derive from which, in the project and in the libraries that it uses.</summary>

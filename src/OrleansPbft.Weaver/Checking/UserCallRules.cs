@@ -1,5 +1,3 @@
-using Mono.Cecil;
-
 namespace OrleansPbft.Weaver;
 
 /// <summary>Checks the calls from grain code to the application's own methods, and to third-party libraries.</summary>

@@ -1,5 +1,3 @@
-using Mono.Cecil;
-
 namespace OrleansPbft.Weaver;
 
 /// <summary>A value that a call takes from the stack: its receiver, or a parameter.</summary>

@@ -1,5 +1,3 @@
-using Mono.Cecil.Cil;
-
 namespace OrleansPbft.Weaver;
 
 /// <summary>

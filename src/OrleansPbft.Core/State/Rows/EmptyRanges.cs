@@ -1,5 +1,3 @@
-using System.Collections.Immutable;
-
 namespace OrleansPbft.Core;
 
 /// <summary>A key range without live rows, but with tombstones that a scan would have to step over.</summary>

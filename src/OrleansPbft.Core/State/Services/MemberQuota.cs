@@ -1,5 +1,3 @@
-using System.Collections.Immutable;
-
 namespace OrleansPbft.Core;
 
 /// <summary>The organisations that share the quota of a federation. A further client in the cluster file counts as a member.</summary>

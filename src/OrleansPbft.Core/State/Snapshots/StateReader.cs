@@ -1,5 +1,3 @@
-using System.Collections.Immutable;
-
 namespace OrleansPbft.Core;
 
 #pragma warning disable RS0030 // The core must do no I/O. This file uses only an exception type of System.IO.

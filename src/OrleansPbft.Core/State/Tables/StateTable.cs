@@ -1,5 +1,3 @@
-using System.Collections.Immutable;
-
 namespace OrleansPbft.Core;
 
 /// <summary>A point to which a <see cref="StateTable"/> can roll back, until its writes are committed.</summary>

@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Node;
 
 /// <summary><see cref="FaultMode.Forge"/>: sends invented votes and results in the names of others.</summary>

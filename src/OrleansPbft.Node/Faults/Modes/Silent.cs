@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Node;
 
 /// <summary><see cref="FaultMode.Silent"/>: sends nothing to others, so nothing is even authenticated.</summary>

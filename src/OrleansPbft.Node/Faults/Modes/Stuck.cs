@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Node;
 
 /// <summary><see cref="FaultMode.Stuck"/>: always repeats the first message of each kind.</summary>

@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Node;
 
 /// <summary><see cref="FaultMode.Wrong"/>: wrong or invalid results, and wrong endorsements and checkpoints.</summary>

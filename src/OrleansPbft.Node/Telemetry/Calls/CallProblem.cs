@@ -1,7 +1,3 @@
-using OrleansPbft.Admin;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Node;
 
 /// <summary>Turns a replica's events about grain calls into documents that are safe to show.</summary>

@@ -1,5 +1,3 @@
-using OrleansPbft.Admin;
-
 namespace OrleansPbft.Node;
 
 /// <summary>One arrow of a diagram. Times are in microseconds since 1970; 0 means unknown.</summary>

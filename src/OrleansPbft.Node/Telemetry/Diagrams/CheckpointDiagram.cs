@@ -1,5 +1,3 @@
-using OrleansPbft.Admin;
-
 namespace OrleansPbft.Node;
 
 /// <summary>Draws the message sequence diagram of a checkpoint (section 4.3 of the PBFT paper).</summary>

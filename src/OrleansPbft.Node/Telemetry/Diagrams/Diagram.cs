@@ -1,5 +1,3 @@
-using OrleansPbft.Admin;
-
 namespace OrleansPbft.Node;
 
 /// <summary>Builds a message sequence diagram. Times are in microseconds since 1970.</summary>

@@ -1,7 +1,3 @@
-using OrleansPbft.Admin;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Node;
 
 /// <summary>

@@ -1,6 +1,3 @@
-using OrleansPbft.Admin;
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Node;
 
 /// <summary>Draws the message sequence diagram of a view change (section 4.4 of the PBFT paper).</summary>

@@ -1,6 +1,3 @@
-using OrleansPbft.Admin;
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Node;
 
 /// <summary>Turns events into sentences.</summary>

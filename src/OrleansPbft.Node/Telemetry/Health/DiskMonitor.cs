@@ -1,5 +1,3 @@
-using OrleansPbft.Admin;
-
 namespace OrleansPbft.Node;
 
 /// <summary>Tracks the free space of one journal's disk. Thread-safe.</summary>

@@ -1,6 +1,3 @@
-using OrleansPbft.Admin;
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Node;
 
 /// <summary>A replica's progress after an iteration of its loop.</summary>

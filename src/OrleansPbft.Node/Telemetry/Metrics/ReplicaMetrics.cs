@@ -1,8 +1,4 @@
 using System.Diagnostics.Metrics;
-using OrleansPbft.Admin;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.Node;
 

@@ -1,5 +1,4 @@
 using HdrHistogram;
-using OrleansPbft.Admin;
 
 namespace OrleansPbft.Node;
 

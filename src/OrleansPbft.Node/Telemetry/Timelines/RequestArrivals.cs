@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Node;
 
 /// <summary>How one request reached one replica. Times are in microseconds since 1970; 0 means never.</summary>

@@ -1,6 +1,4 @@
 using System.Diagnostics;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 

@@ -1,7 +1,4 @@
 using System.Diagnostics;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.Node;
 

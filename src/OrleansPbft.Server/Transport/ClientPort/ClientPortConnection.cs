@@ -1,8 +1,5 @@
 using System.Diagnostics;
 using System.Net.WebSockets;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
 

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.DependencyInjection.Extensions;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Server;
 

@@ -1,7 +1,4 @@
 using System.Diagnostics.Metrics;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
 

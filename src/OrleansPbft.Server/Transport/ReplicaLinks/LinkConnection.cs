@@ -5,8 +5,6 @@ using System.Net.Security;
 using System.Runtime.CompilerServices;
 using System.Security.Authentication;
 using System.Security.Cryptography;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Server;
 

@@ -1,6 +1,4 @@
 using System.Net;
-using OrleansPbft.Client;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 

@@ -3,10 +3,6 @@ using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
-using OrleansPbft.Security;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 

@@ -2,8 +2,6 @@ using System.Collections.Immutable;
 using System.Diagnostics;
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Options;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Server;
 

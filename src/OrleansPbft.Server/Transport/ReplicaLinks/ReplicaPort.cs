@@ -1,8 +1,6 @@
 using System.Collections.Concurrent;
 using System.Globalization;
 using Microsoft.AspNetCore.Http.Features;
-using OrleansPbft.Node;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
 

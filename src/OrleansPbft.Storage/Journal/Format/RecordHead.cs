@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Storage;
 

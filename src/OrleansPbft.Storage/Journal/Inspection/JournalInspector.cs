@@ -1,5 +1,4 @@
 using System.Globalization;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Storage;
 

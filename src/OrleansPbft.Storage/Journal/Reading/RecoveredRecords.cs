@@ -1,5 +1,4 @@
 using System.Collections;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Storage;
 

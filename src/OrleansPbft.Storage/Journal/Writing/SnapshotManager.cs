@@ -1,5 +1,4 @@
 using System.Diagnostics.CodeAnalysis;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Storage;
 
