@@ -221,13 +221,13 @@ public sealed class FrozenTests : IDisposable
     }
 
     /// <summary>
-    /// A release's messages must remain test vectors in docs/reference/wire-format.md, because the wire-format tests
+    /// A release's messages must remain test vectors in tests/vectors/messages.md, because the wire-format tests
     /// verify and decode those vectors.
     /// </summary>
     [Theory, MemberData(nameof(Releases))]
     public void Each_message_is_still_a_test_vector(string release)
     {
-        var page = File.ReadAllText(Path.Combine(Repository.Root, "docs", "reference", "wire-format.md"));
+        var page = File.ReadAllText(Path.Combine(Repository.Root, "tests", "vectors", "messages.md"));
         var messages = File.ReadAllText(PathOf(release, "messages.txt"))
             .Split("```", StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
 

@@ -4,7 +4,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Security.Tests;
 
 /// <summary>
-/// Checks the vectors of docs/reference/wire-format.md for session keys and MACs. Another program made them.
+/// Checks the vectors of tests/vectors/messages.md for session keys and MACs. Another program made them.
 /// </summary>
 public sealed class SessionVectorTests : IDisposable
 {

@@ -4,7 +4,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Security.Tests;
 
 /// <summary>
-/// The keys of docs/reference/wire-format.md: four replicas whose secrets are 1, 2, 3 ..., and a client.
+/// The keys of tests/vectors/messages.md: four replicas whose secrets are 1, 2, 3 ..., and a client.
 /// </summary>
 internal sealed class TestKeys : IDisposable
 {

@@ -1,11 +1,12 @@
 using OrleansPbft.Core;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.Security.Tests;
 
-/// <summary>Checks that the vectors of docs/reference/wire-format.md mean what the page says.</summary>
+/// <summary>Checks that the vectors of tests/vectors/messages.md mean what that file says.</summary>
 public sealed class WireFormatVectorTests : IDisposable
 {
-    private static readonly string[] Page = File.ReadAllLines(FindPage());
+    private static readonly string[] Page = File.ReadAllLines(Path.Combine(Repository.Root, "tests/vectors/messages.md"));
 
     private readonly TestKeys _cluster = new();
 
@@ -70,7 +71,7 @@ public sealed class WireFormatVectorTests : IDisposable
     [Fact]
     public void Every_reject_reason_is_documented()
     {
-        var text = string.Join('\n', Page);
+        var text = File.ReadAllText(Path.Combine(Repository.Root, "docs/reference/wire-format.md"));
 
         foreach (var reason in Enum.GetNames<RejectReason>().Where(name => name != nameof(RejectReason.None)))
         {
@@ -121,17 +122,5 @@ public sealed class WireFormatVectorTests : IDisposable
 
             yield return block;
         }
-    }
-
-    private static string FindPage()
-    {
-        var directory = new DirectoryInfo(AppContext.BaseDirectory);
-        while (!File.Exists(Path.Combine(directory.FullName, "OrleansPbft.sln")))
-        {
-            directory = directory.Parent
-                ?? throw new InvalidOperationException("The tests run outside the repository.");
-        }
-
-        return Path.Combine(directory.FullName, "docs", "reference", "wire-format.md");
     }
 }
