@@ -23,6 +23,15 @@ public interface IPbftClient
     /// <summary>The cluster that the client calls; null if the client does not know it. Ask the <see cref="Signer"/>.</summary>
     internal ClusterInfo? Cluster => null;
 
+    /// <summary>The newest epoch that the <see cref="Signer"/> has verified; null in a tester.</summary>
+    internal ClusterInfo? TrustedCluster => Cluster;
+
+    /// <summary>Seals values with the key of the <see cref="Signer"/>.</summary>
+    internal Sealer Sealer =>
+        throw new PbftSealingException(
+            "A silo's own client cannot seal, because a secret must stay out of the replicas' processes. Use a PbftClient with a key of its own."
+        );
+
     /// <summary>The clock by which <see cref="CallRetry"/> waits. Ask the <see cref="Signer"/>.</summary>
     internal TimeProvider Time => TimeProvider.System;
 

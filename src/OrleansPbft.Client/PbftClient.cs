@@ -74,6 +74,8 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
 
     ClusterInfo IPbftClient.Cluster => Cluster;
 
+    Sealer IPbftClient.Sealer => field ??= new(_keyPair);
+
     ReceiptBatcher IPbftClient.OwnReceipts => field ??= new(this);
 
     /// <summary>Creates a client. In a web server or a silo, call <c>AddPbftClient</c> with the same options.</summary>

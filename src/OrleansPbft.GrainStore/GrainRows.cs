@@ -9,12 +9,16 @@ internal static class GrainRows
     /// <summary>Precedes a type's name in the key of the time at which its observers or callbacks have last changed.</summary>
     public const string SchemaChanges = "~schema-change/";
 
+    /// <summary>Precedes a domain in the key of its published sealing key.</summary>
+    public const string SealingKeys = "~sealing/";
+
     /// <summary>A removed type's rows are deleted in this order. Services has the prefixes that the console's recovery needs.</summary>
     public static RowKind[] All { get; } =
     [
         new(CollectionHeader.Entries, OnImport.Copy) { IsByType = true },
         GrainMetadata.Kind,
         .. ClientDirectory.Rows,
+        new(SealingKeys, OnImport.Copy) { FormatVersion = 3 },
         .. WorkStore.Rows,
         new(IdempotencyStore.Prefix, OnImport.Convert),
         new(IdempotencyStore.Rooms, OnImport.Rebuild),

@@ -20,11 +20,11 @@ public sealed partial class LayerTests
     private static readonly Dictionary<string, (string Projects, string? Folders)> Layers = new()
     {
         ["Core"] = ("", null),
-        ["Security"] = ("Core", "Files | . | Keys | Signatures | SessionKeys | Envelopes"),
+        ["Security"] = ("Core", "Files | . | Keys | Sealing | Signatures | SessionKeys | Envelopes"),
         ["Services"] = ("Core Security", ". | KeyValue | Configuration | Clients | Ledger"),
         ["Client"] = (
             "Core Security Services",
-            "Sockets | . Connections Grains Ledger Requests Telemetry | Configuration"
+            "Sockets | . Connections Grains Ledger Requests Sealing Telemetry | Configuration"
         ),
         ["Gateway"] = (Client, "."),
         ["GrainStore"] = (

@@ -270,6 +270,12 @@ internal sealed record GrainCall(
     /// <summary>Replaces the users for whom a client may call; null for none.</summary>
     public static GrainCall AllowUsers(string client, UserGrant? users) => With(nameof(AllowUsers), client, users);
 
+    /// <summary>Asks for an array with a domain's <see cref="PublishedKey"/>, which is empty if there is none.</summary>
+    public static GrainCall GetSealingKey(string domain) => With(nameof(GetSealingKey), domain);
+
+    /// <summary>Replaces a domain's sealing key.</summary>
+    public static GrainCall SetSealingKey(PublishedKey key) => With(nameof(SetSealingKey), key);
+
     /// <summary>Removes the name and all roles of a client.</summary>
     public static GrainCall RemoveRoles(string client) => With(nameof(RemoveRoles), client);
 

@@ -4,6 +4,9 @@ namespace OrleansPbft.Client;
 /// <param name="Name">In lower case for a built-in type. Otherwise the key of a class or an enum in the schema.</param>
 internal sealed record SchemaType(string Name, string[] Arguments, bool IsNullable)
 {
+    /// <summary>The name of a sealed value. Only the schema of a call gives it an argument.</summary>
+    public const string Sealed = "sealed";
+
     /// <summary>For each type of number, the narrowest types that have all its values.</summary>
     private static readonly Dictionary<string, string[]> Wider = new(StringComparer.Ordinal)
     {

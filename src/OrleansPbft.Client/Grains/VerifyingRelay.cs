@@ -9,6 +9,9 @@ internal interface ITrustedRelay
 {
     ClusterId Cluster { get; }
 
+    /// <inheritdoc cref="IPbftClient.TrustedCluster"/>
+    ClusterInfo? TrustedCluster => null;
+
     /// <summary>The signer's clock. A relay that could set it would get tokens for a later day.</summary>
     TimeProvider Time { get; }
 
@@ -27,6 +30,8 @@ internal sealed class VerifyingRelay(ICallRelay relay, ClusterInfo trusted, Time
     private volatile ClusterInfo _newest = trusted;
 
     public ClusterId Cluster => _newest.Id;
+
+    public ClusterInfo TrustedCluster => _newest;
 
     public TimeProvider Time => time;
 

@@ -60,6 +60,9 @@ internal readonly record struct GrainFormat(int Version)
     /// <summary>An import takes a grain whose line no export wrote for activated, and refuses a null that its class forbids.</summary>
     public bool GuardsWrittenLines => IsFrom(3);
 
+    /// <summary>Domains publish sealing keys, and calls bring sealed values.</summary>
+    public bool HasSealing => IsFrom(3);
+
     public static GrainFormat Of(ProtocolOptions options) => new(options.FormatVersion);
 
     /// <summary>That of a batch. A local cluster replays earlier batches with their own version.</summary>

@@ -2,11 +2,12 @@ using System.Buffers.Text;
 using System.Security.Cryptography;
 using Microsoft.IdentityModel.JsonWebTokens;
 using Microsoft.IdentityModel.Tokens;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Creates <see cref="SignedCall"/> tokens, with a key that need not be exportable. Thread-safe.</summary>
-internal sealed class CallSigner
+internal sealed class CallSigner : ISigner
 {
     private static readonly JsonWebTokenHandler Handler = new() { SetDefaultTimesOnTokenCreation = false };
 
@@ -51,15 +52,21 @@ internal sealed class CallSigner
 
     public ClientId Id => _publicKey.ClientId;
 
+    PublicKey ISigner.PublicKey => _publicKey;
+
     public string Sign(CallClaims claims)
     {
         lock (_gate)
             return Handler.CreateToken(SignedCall.ToJson(claims), _credentials, _header);
     }
 
-    public KeyConsent CreateConsent(string name)
+    public KeyConsent CreateConsent(string name) => KeyConsent.Of(_publicKey, name, statement => statement.Sign(this));
+
+    void ISigner.Sign(in Digest hash, Span<byte> signature)
     {
+        Span<byte> bytes = stackalloc byte[Digest.Bytes];
+        hash.CopyTo(bytes);
         lock (_gate)
-            return KeyConsent.Of(_publicKey, name, statement => statement.Sign(_key));
+            _key.SignHash(bytes, signature);
     }
 }

@@ -73,6 +73,10 @@ public sealed class SigningClient : IPbftClient
 
     TimeProvider IPbftClient.Time => _relay.Time;
 
+    ClusterInfo? IPbftClient.TrustedCluster => _relay.TrustedCluster;
+
+    Sealer IPbftClient.Sealer => field ??= new(_signer, _relay.TrustedCluster is null ? TimeSpan.Zero : null);
+
     /// <summary>Signs the key's consent to its name, for <see cref="RoleExtensions.EnrollSigningUserAsync"/>.</summary>
     /// <remarks>After enrolment, <see cref="RoleExtensions.GetOwnRolesAsync"/> returns the key's name.</remarks>
     /// <param name="name">The whole name, such as <c>ada@bank</c>.</param>

@@ -100,6 +100,7 @@ internal sealed class RootInvocation(GrainClass grain, GrainPath path, GrainCall
                 RequiresNames = true,
                 IsLiteral = transaction.Relay is not null,
                 Signer = signer,
+                CheckSealed = value => SealedArguments.Check(transaction, Path, value),
                 SkippedNulls = call.Skipped?.ToHashSet(StringComparer.Ordinal),
             }
         );

@@ -12,6 +12,7 @@ internal static class GrainFeatures
         [
             new StateFeature(),
             new RoleFeature(),
+            new SealingFeature(),
             new CallIdFeature(),
             new IndexFeature(),
             new MigrationFeature(),

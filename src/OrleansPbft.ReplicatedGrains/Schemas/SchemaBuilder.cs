@@ -13,12 +13,18 @@ internal sealed class SchemaBuilder
 
     private readonly GrainClass _grain;
     private readonly OrderedDictionary<Codec, string> _names = [];
+    private readonly bool _describesSecrets;
 
-    private SchemaBuilder(GrainClass grain) => _grain = grain;
+    private SchemaBuilder(GrainClass grain, bool describesSecrets) =>
+        (_grain, _describesSecrets) = (grain, describesSecrets);
 
     /// <param name="slots">The messages to describe. Those that the class does not have are left out.</param>
     public static SchemaLine Describe(GrainClass grain, IEnumerable<MessageSlot> slots) =>
-        new SchemaBuilder(grain).DescribeGrain(slots);
+        new SchemaBuilder(grain, describesSecrets: false).DescribeGrain(slots);
+
+    /// <summary>Describes a method for its callers, who also need the types of the values that they seal.</summary>
+    public static SchemaLine DescribeCall(GrainClass grain, string method) =>
+        new SchemaBuilder(grain, describesSecrets: true).DescribeGrain([new(SchemaKind.Call, method)]);
 
     public static IEnumerable<SchemaLine> Sort(IEnumerable<SchemaLine> lines) =>
         lines.OrderBy(static line => line.Kind).ThenBy(static line => line.Key, StringComparer.Ordinal);
@@ -289,6 +295,8 @@ internal sealed class SchemaBuilder
     private string TypeOf(Codec codec)
     {
         var type = codec.Type;
+        if (codec is ISealedCodec secret)
+            return _describesSecrets ? $"{SchemaType.Sealed}<{TypeOf(secret.Content)}>" : SchemaType.Sealed;
         if (
             codec is IEnumCodec or FieldsCodec
             || (codec is IObjectCodec && !(type.IsGenericType && TypeNames.IsOfPlatform(type)))

@@ -163,6 +163,8 @@ internal sealed class Codecs
 
         if (Nullable.GetUnderlyingType(type) is { } value)
             return Make(typeof(NullableCodec<>), [value], Of(value));
+        if (type.IsConstructedGenericType && type.GetGenericTypeDefinition() == typeof(Sealed<>))
+            return Make(typeof(SealedCodec<>), type.GenericTypeArguments);
         if (type.IsInterface && type.IsAssignableTo(typeof(IReplicatedGrain)))
             return Make(typeof(ReferenceCodec<>), [type]);
         if (

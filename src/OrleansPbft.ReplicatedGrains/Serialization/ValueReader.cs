@@ -22,6 +22,9 @@ internal sealed record ValueReader(IGrainReferenceFactory? References, bool IsEx
     /// <summary>Sees each enum with its stored text, and may throw a <see cref="CodecException"/>.</summary>
     public Action<Type, string>? CheckEnum { get; init; }
 
+    /// <summary>Sees each sealed value, and may throw a <see cref="CodecException"/>.</summary>
+    public Action<SealedEnvelope>? CheckSealed { get; init; }
+
     /// <summary>
     /// True outside of the replicas, whose version of a type may have more members. A value that has an unknown member
     /// and also lacks a known one is still refused, because that member may have been renamed.

@@ -95,6 +95,8 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
 
     IPbftClient IPbftClient.Signer => this;
 
+    Sealer IPbftClient.Sealer => new(SealedArguments.CreateStandIn(Client));
+
     bool IPbftClient.ReachesPrivateGrains => true;
 
     private long Microseconds => (Time - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
@@ -119,6 +121,21 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
         ChangeRoles(GrainCall.SetRoles($"{key.ClientId}", name, roles, isRelayed: true));
         var relay = Name($"relay@{Domain.In(name)}", []);
         return new(key.ToECDsa(), new TestRelay(this, relay));
+    }
+
+    /// <summary>Gives a domain a new sealing key, and publishes it. Values that were sealed before need the old key.</summary>
+    /// <returns>The key that opens the values for that domain.</returns>
+    /// <exception cref="PbftOperationException">The domain's name is malformed.</exception>
+    public SealingKey CreateSealingKey(string domain)
+    {
+        var key = SealingKey.Create();
+        using var authority = SealedArguments.CreateStandIn(TestReplica.Authority);
+        var before = Run(GrainCall.GetSealingKey(domain), isReadOnly: true)
+            .Deserialize<PublishedKey[]>(GrainClient.Json);
+        var version = before is [var last] ? last.Version : 0;
+        _hasNamed = true;
+        ChangeRoles(GrainCall.SetSealingKey(PublishedKey.Create(domain, version + 1, key.PublicKey, authority)));
+        return key;
     }
 
     /// <summary>Lets the current <see cref="Client"/> make calls on behalf of users. Null revokes the grant.</summary>

@@ -18,7 +18,10 @@ internal static partial class SecretFile
 
     /// <exception cref="CryptographicException">The file is not private, too long, or not text.</exception>
     /// <exception cref="UnauthorizedAccessException">This user may not read the file.</exception>
-    public static string ReadText(string path)
+    public static string ReadText(string path) => ReadText(path, TextKind.Key);
+
+    /// <inheritdoc cref="ReadText(string)"/>
+    public static string ReadText(string path, TextKind kind)
     {
         using var stream = InputFile.Open(path);
         if (!IsPrivate(stream.SafeFileHandle))
@@ -35,7 +38,7 @@ internal static partial class SecretFile
 
         try
         {
-            return InputFile.ReadText(stream, path, TextKind.Key);
+            return InputFile.ReadText(stream, path, kind);
         }
         catch (InvalidDataException wrong)
         {

@@ -12,6 +12,9 @@ internal sealed record TextKind(string Name, int MaxBytes, string Marker = "")
 
     public static readonly TextKind Key = new("a key or a token", 16 << 10);
 
+    /// <summary>Each rotation adds 241 bytes.</summary>
+    public static readonly TextKind SealingKeys = new("a sealing key", 1 << 20);
+
     public static readonly TextKind Member = new("a member's file", 64 << 10);
 
     public static readonly TextKind Settings = new("a file of settings", 1 << 20);

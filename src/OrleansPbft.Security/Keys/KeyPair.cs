@@ -34,6 +34,9 @@ public sealed class KeyPair : IDisposable, ISigner
 
     PublicKey ISigner.PublicKey => PublicKey;
 
+    /// <summary>The private scalar.</summary>
+    internal ReadOnlySpan<byte> Secret => _parameters.D;
+
     /// <summary>The id of the client that uses this key.</summary>
     public ClientId ClientId => PublicKey.ClientId;
 

@@ -153,6 +153,9 @@ internal sealed class RoleAuthorityList : IEnumerable<ClientId>
     /// <summary>Finds the domain whose authority a key is; null if there is none.</summary>
     public Domain? DomainOf(ClientId key) => Domains.FirstOrDefault(domain => domain.Keys.Contains(key));
 
+    /// <summary>True if a key is the authority of a domain, or of all domains.</summary>
+    public bool MayActFor(string domain, ClientId key) => (Find(domain)?.Keys ?? Unconfined).Contains(key);
+
     /// <summary>True if the text describes exactly this list, in any spelling.</summary>
     public bool Matches(string? text) => TryParse(text, out var other, out _) && other.ToString() == ToString();
 

@@ -26,6 +26,13 @@ internal readonly struct SigningInput
     /// <summary>The statement of a <see cref="KeyConsent"/>.</summary>
     public static SigningInput Consent(string name) => Of("consent", name);
 
+    /// <summary>An authority publishes its domain's sealing key. No cluster is named, so that it outlasts a recovery.</summary>
+    public static SigningInput SealingKey(string domain, long version, PublicKey key) =>
+        Of("sealing key", domain, Text(version), key.ToString());
+
+    /// <summary>A client has sealed the envelope with this digest.</summary>
+    public static SigningInput Seal(Digest envelope) => Of("seal", envelope.ToHex());
+
     /// <summary>
     /// The statement with which an administrator proposes and approves changes. It is valid only until the
     /// configuration changes.

@@ -142,6 +142,16 @@ internal static class CallDigest
             _bytes.Add((byte)reader.TokenType);
             switch (reader.TokenType)
             {
+                case JsonTokenType.StartObject when type is ISealedCodec:
+                    // Sealing is random, so a process that has restarted cannot send the same bytes again.
+                    var value = JsonElement.ParseValue(ref reader);
+                    AddText(
+                        SealedEnvelope.FromJson(value) is { } one
+                            ? Convert.ToHexString(one.Fingerprint)
+                            : value.GetRawText()
+                    );
+                    DiffersFromSent = true;
+                    break;
                 case JsonTokenType.StartObject:
                     AddObject(ArgumentShape.Of(type), ref reader, json);
                     break;

@@ -92,6 +92,7 @@ internal static class OutboxAnswers
         try
         {
             var use = stored.IsJson ? ValueUse.Json : ValueUse.Message;
+            reader = stored.IsJson ? RefusingSealed(reader) : reader;
             return (
                 stored,
                 stored.Error is null ? reader.ReadStored(codec, stored.Value.Bytes, use, "The answer") : null
@@ -105,6 +106,13 @@ internal static class OutboxAnswers
             );
         }
     }
+
+    /// <summary>An answer has no caller, so a member could pass off anybody's value.</summary>
+    private static ValueReader RefusingSealed(ValueReader reader) =>
+        reader with
+        {
+            CheckSealed = static _ => throw new CodecException("is sealed. Send a sealed value in a call instead."),
+        };
 
     /// <summary>Describes a failure alike at each replica.</summary>
     private static string Describe(Exception failure) =>
@@ -132,7 +140,7 @@ internal static class OutboxAnswers
             var json = Encoding.UTF8.GetBytes(answer.Text);
             var stored = codec is null
                 ? StoredAnswer.FromJson(answer.Member, json)
-                : Store(answer.Member, transaction.Reader.ReadAll(codec, json, "The answer"));
+                : Store(answer.Member, RefusingSealed(transaction.Reader).ReadAll(codec, json, "The answer"));
             OutboxStore.RequireFits(
                 stored.Value,
                 "The answer",

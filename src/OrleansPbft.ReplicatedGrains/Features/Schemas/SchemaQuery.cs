@@ -27,7 +27,7 @@ internal static class SchemaQuery
 
     private static SchemaLine Describe(GrainClass grain, string method)
     {
-        var schema = SchemaBuilder.Describe(grain, method is "" ? [] : [new(SchemaKind.Call, method)]);
+        var schema = method is "" ? SchemaBuilder.Describe(grain, []) : SchemaBuilder.DescribeCall(grain, method);
         var roots = schema.Children.FindAll(line =>
             method is ""
                 ? line.Kind == SchemaKind.Fields || line.IsFacet
