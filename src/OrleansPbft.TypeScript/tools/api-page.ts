@@ -14,14 +14,22 @@ const memberLevel = 5;
 
 /** Headings that only group members. */
 const groupHeading = /^#{4,} (Constructors|Properties|Accessors|Methods|Get Signature|Type Declaration)\n\n/gm;
-/** Sections of one paragraph that repeat the signature or the class hierarchy. */
-const repetition = /^#{4,} (Overrides|Inherited from|Implementation of)\n\n.+\n\n/gm;
+/** Sections that repeat the signature or the class hierarchy. */
+const repetition = /^#{4,} (Overrides|Inherited from|Implementation of|Extended by)\n\n(.+\n)+\n/gm;
 /** A table of type parameters that has no descriptions. */
 const bareTypeParameters = /^#{4,} Type Parameters\n\n\| Type Parameter \|\n(.+\n)+\n/gm;
 /** A return type without a description, which the signature shows. */
 const bareReturns = /^\*\*Returns:\*\* .+\n\n(?=#|\*\*)/gm;
 /** The rows of a table of parameters, whose types the signature shows. */
 const parameters = /^\*\*Parameters:\*\*\n\n.+\n.+\n((?:\|.+\n)+)\n/gm;
+/** A base class or an interface, which TypeDoc writes as a list. */
+const baseType = /(?<=^\*\*(?:Extends|Implements):\*\*)\n\n- /gm;
+/** An error's `name`, which is that of its class. */
+const errorName = /^\| `name` \| `"\w+Error"` \|.*\n/gm;
+const emptyTable = /^\| Property \|.+\n.+\n\n/gm;
+/** The signature of a property that its type's signature has already shown. */
+const propertySignature = /(?<=^\*\*\w+:\*\*)\n\n```ts\nreadonly .+\n```\n\n/gm;
+const bareProperty = /\*\*\w+:\*\* (?=\*\*)/g;
 const htmlAnchor = /<a id="([^"]+)"><\/a> ?/g;
 
 const page = toManualPage(await runTypeDoc());
@@ -80,6 +88,11 @@ function toManualPage(markdown: string): string {
     .replace(/(?<=^\*\*(?:Returns|Throws):\*\*)\n\n/gm, ' ')
     .replace(/ +$/gm, '')
     .replace(bareReturns, '')
+    .replace(baseType, ' ')
+    .replace(errorName, '')
+    .replace(emptyTable, '')
+    .replace(propertySignature, ' ')
+    .replace(bareProperty, '')
     .replace(parameters, (_, rows: string) => describeParameters(rows))
     .replace(/\]\(#([^)]+)\)/g, (_, anchor: string) => {
       const heading = headingOfAnchor.get(anchor) ?? fail(`The link to #${anchor} has no heading.`);
