@@ -12,7 +12,7 @@ internal sealed class ExtractOptions(CommandContext context, Command command)
     private readonly Option<string?> _grain = command.AddOption<string?>(
         "--grain",
         "name",
-        "With --csv: the grain type whose states are written."
+        "The grain type of a table."
     );
     private readonly CsvOptions _csv = new(command);
 
@@ -30,7 +30,7 @@ internal sealed class ExtractOptions(CommandContext context, Command command)
         if (grain is null && separator is null)
             return null;
         if (grain is null || separator is null)
-            throw new UsageException("A table needs both --grain and --csv.");
+            throw new UsageException("A table needs --grain, and --csv or --xlsx.");
         if (file is null && (io.WritesTerminal || context.Options.IsJson(parse)))
             throw new UsageException("Name the new file with --out.");
         var (summary, rows, sha256) = file is null

@@ -38,7 +38,9 @@ internal sealed class PageOptions(CommandContext context, Command command, strin
     {
         var (separator, isAll, isJson) = (_csv.SeparatorOf(parse), parse.GetValue(_all), context.Options.IsJson(parse));
         if (separator is not null && isJson)
-            throw new UsageException("Give either --csv or --json.");
+            throw new UsageException("Give either --json or a table's option.");
+        if (separator == TableWriter.Workbook && context.Io.WritesTerminal)
+            throw new UsageException("A terminal cannot show a workbook. Write it to a file, as in > table.xlsx.");
         var limit = isAll && !parse.Has(_limit) ? MaxLimit : parse.GetValue(_limit);
         var grains = await context.ConnectToGrainsAsync(parse, cancellationToken);
         var page = await ReadAsync(parse.GetValue(_after));
@@ -71,6 +73,7 @@ internal sealed class PageOptions(CommandContext context, Command command, strin
 
         io.ShowProgress("");
         table?.RequireComplete();
+        writer?.Complete();
         foreach (var note in isJson ? [] : NotesOn(page, count))
             await io.Errors.WriteLineAsync(note, CancellationToken.None);
         return CommandOutput.Written(ExitCode.Done);

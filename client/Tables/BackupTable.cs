@@ -8,7 +8,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Tables;
 
-/// <summary>Writes the states of one grain type in a backup as a table. The bytes depend only on the backup.</summary>
+/// <summary>Writes the states of one grain type in a backup as a table. The bytes of CSV depend only on the backup.</summary>
 internal static class BackupTable
 {
     private const int ProgressEveryRows = 10_000;
@@ -48,6 +48,7 @@ internal static class BackupTable
 
         io.ShowProgress("");
         table.RequireComplete();
+        writer.Complete();
         return (summary, rows);
     }
 

@@ -5,13 +5,18 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.ClientConsole.Tables;
 
-/// <summary>A row of a table, with the call that it stands for.</summary>
+/// <summary>A row of a table, or a batch of rows, with the call that it stands for.</summary>
 /// <param name="Number">Its number in the <see cref="LoadProgress"/>, from 1. A rejected row keeps its number.</param>
-/// <param name="Bytes">About how much memory it takes.</param>
-internal sealed record TableRow(long Line, long Number, Cell[] Cells, GrainCall Call, int Bytes)
+/// <param name="RequestBytes">About how large the request for its first row is.</param>
+internal sealed record TableRow(long Line, long Number, Cell[][] Rows, GrainCall Call, int RequestBytes)
 {
     /// <summary>The <see cref="RowProgress.SentAt"/> of the attempt that a file of rejected rows lists as in doubt.</summary>
     public long? InDoubtSince { get; init; }
+
+    /// <summary>About how much memory it takes.</summary>
+    public long Bytes =>
+        RequestBytes
+        + Rows.Sum(static cells => cells.Sum(static cell => 2L * sizeof(char) * (cell.Text?.Length + 8 ?? 8)));
 }
 
 /// <summary>Reads the rows of a file as calls of one method.</summary>
@@ -21,11 +26,14 @@ internal sealed class CallTable : IDisposable
     private const int EnvelopeBytes = 1024; // of a request, with its signature and the call's id and names
     private const int ProgressEveryRows = 10_000;
 
-    private readonly TableFile _file;
+    private readonly RowFinder _finder;
+    private readonly RowBatches? _batches;
     private readonly SchemaLine _schema;
     private readonly string _method;
     private readonly Column[] _parameters;
-    private readonly CellParser _parser;
+    private readonly Survey _survey;
+    private readonly CellCleaner _cleaner;
+    private readonly CellParser?[] _parsers;
     private readonly int _maxRequestBytes;
     private readonly ArrayBufferWriter<byte> _buffer = new();
     private readonly Utf8JsonWriter _json;
@@ -35,10 +43,23 @@ internal sealed class CallTable : IDisposable
     public CallTable(TableFile file, SchemaLine schema, TableFormat format, int maxRequestBytes)
     {
         var method = schema.All(SchemaKind.Call).Single();
-        (_file, _schema, _method, _maxRequestBytes) = (file, schema, method.Key, maxRequestBytes);
-        _parameters = Column.Of(schema, [.. method.Children.Select(static line => (line.Name, line))]);
+        (_schema, _method, _maxRequestBytes) = (schema, method.Key, maxRequestBytes);
+        _parameters = format.Batch is null
+            ? Column.Of(schema, [.. method.Children.Select(static line => (line.Name, line))])
+            : Column.OfBatch(schema, method);
         Map = new(file, _parameters, format);
-        _parser = new(format, Map.Header.Separator);
+        if (Map.Origin >= 0 && (format.SkippedLines is not [] || format.Escapes is Escapes.Backslashes or Escapes.None))
+            throw new UsageException(
+                "The console has written this file of rejected rows. Leave out --skip-line and --escapes."
+            );
+        // Rejected rows may lack the cell that has settled their column, and a correction may prove another form.
+        (_finder, _cleaner, _survey) = (new(file, Map, format), new(format, Map), new(trustsCells: Map.Origin < 0));
+        _parsers = Array.ConvertAll(Map.Columns, column =>
+            column is null ? null : new CellParser(column, format, _survey)
+        );
+        _batches = format.Batch is { } rows
+            ? new(_parameters[^1].Member, rows, maxRequestBytes, areRejected: Map.Origin >= 0)
+            : null;
         _json = new(_buffer, new() { Encoder = ConsoleJson.OneLine.Encoder });
     }
 
@@ -47,72 +68,93 @@ internal sealed class CallTable : IDisposable
     /// <summary>How many rows <see cref="Check"/> has found.</summary>
     public long Count { get; private set; }
 
-    /// <summary>True if <see cref="Check"/> has skipped text above the header.</summary>
-    public bool HasTitle { get; private set; }
+    /// <inheritdoc cref="RowFinder.LastNumber"/>
+    public long LastNumber => _finder.LastNumber;
+
+    /// <summary>How <see cref="Check"/> has read the file.</summary>
+    public TableReading Reading =>
+        new(
+            [
+                .. _parsers
+                    .Index()
+                    .SelectMany(one =>
+                        (one.Item?.Form.Answers ?? []).Select(answer => new SettledForm(
+                            Map.Header.Names[one.Index],
+                            answer.Form,
+                            answer.Line
+                        ))
+                    ),
+            ],
+            [.. _finder.Skipped.Select(static one => new SkippedLines(one.Reason, one.Lines))]
+        );
 
     /// <summary>The load whose rejected rows these are; null for a new table. <see cref="Check"/> finds it.</summary>
     public string? Origin { get; private set; }
 
-    /// <summary>Reads every row, and sends none.</summary>
-    /// <exception cref="TableException">Some cells do not fit their columns.</exception>
+    /// <summary>Reads every row, settles the form of each column, and sends nothing.</summary>
+    /// <exception cref="TableException">Some lines are no rows, or some cells do not fit their columns.</exception>
     public void Check(ConsoleIo io, CancellationToken cancellationToken)
     {
-        CheckTitle();
-        List<string> problems = [];
-        var (counts, previous) = (new long[Map.Columns.Length + 1], 0L);
-        foreach (var (line, cells) in _file.ReadRows(Map.Header))
-        {
-            cancellationToken.ThrowIfCancellationRequested();
-            if (++Count % ProgressEveryRows == 0)
-                io.ShowProgress($"checking: {Count:N0} rows");
-            var row = ToRow(line, Count, cells, Report);
-            // The order shows, without a list of all rows, that no row is there twice.
-            if (Map.Origin >= 0 && row is not null && row.Number <= previous)
-                Report(Map.Origin, "is out of order, or there twice. Sort the rows by this column.");
-            previous = row?.Number ?? previous;
-
-            void Report(int position, string problem)
-            {
-                if (++counts[position + 1] > MaxProblemsOfColumn || problems.Count == TableException.MaxProblems)
-                    return;
-                problems.Add(
-                    position < 0
-                        ? $"Line {line} {problem}"
-                        : $"Line {line}, column {(Map.Header.Names[position] is [_, ..] name ? ErrorText.Abridge(name, 60) : position + 1)}: {(cells[position].Text is [_, ..] text ? $"'{ErrorText.Abridge(text, 60)}'" : "The cell")} {problem}"
-                );
-            }
-        }
-
+        var problems = FindProblems(io, cancellationToken);
+        _survey.IsComplete = true;
+        if (_survey.HasDoubt)
+            problems = FindProblems(io, cancellationToken);
         io.ShowProgress("");
-        if (counts.Sum() is > 0 and var all)
-            throw new TableException([
-                .. problems,
-                $"{(all > problems.Count ? $"Further problems: {all - problems.Count:N0}. " : "")}No row was sent. Correct the file, and load it again.",
-            ]);
+        if (problems is not [])
+            throw new TableException(problems);
+        if (_batches is not null && Origin is not null)
+            Count = ReadRows().Sum(static batch => (long)batch.Rows.Length); // refuses a batch that a correction has split
     }
 
     /// <summary>Reads the rows, after <see cref="Check"/> has accepted them.</summary>
     public IEnumerable<TableRow> ReadRows()
     {
-        var number = 0L;
-        foreach (var (line, cells) in _file.ReadRows(Map.Header))
-            yield return ToRow(line, ++number, cells, static (_, problem) => throw new TableException([problem]))!;
+        var rows = _finder
+            .Read(static (_, problem) => throw new TableException([problem]))
+            .Select(row =>
+                ToRow(row.Line, row.Number, row.Cells, static (_, problem) => throw new TableException([problem]))!
+            );
+        return _batches?.Join(rows) ?? rows;
     }
 
     public void Dispose() => _json.Dispose();
 
-    /// <summary>Refuses rows above the header, where a sort of the whole sheet leaves them. A title has one cell, or fits no call.</summary>
-    private void CheckTitle()
+    private List<string> FindProblems(ConsoleIo io, CancellationToken cancellationToken)
     {
-        foreach (var (line, cells) in _file.ReadTitle(Map.Header))
+        List<string> problems = [];
+        var (counts, previous) = (new long[Map.Columns.Length + 1], 0L);
+        Count = 0;
+        foreach (var (line, number, cells) in _finder.Read((line, problem) => Report(line, [], -1, problem)))
         {
-            var filled = cells.Count(static cell => !string.IsNullOrWhiteSpace(cell.Text));
-            Cell[] padded = [.. cells, .. new Cell[Map.Columns.Length]]; // an earlier header may have fewer columns
-            if (filled > 1 && ToRow(line, number: 0, padded, static (_, _) => { }) is not null)
-                throw new TableException([
-                    $"Line {line} looks like a row, but the header is in line {Map.Header.Line}. Move the header above all rows. If that line is a title, delete it.",
-                ]);
-            HasTitle |= filled > 0;
+            cancellationToken.ThrowIfCancellationRequested();
+            if (++Count % ProgressEveryRows == 0)
+                io.ShowProgress($"checking: {Count:N0} rows");
+            var row = ToRow(line, number, cells, (position, problem) => Report(line, cells, position, problem));
+            // The order shows, without a list of all rows, that no row is there twice.
+            if (
+                Map.Origin >= 0
+                && row is not null
+                && (row.Number < previous || (row.Number == previous && _batches is null))
+            )
+                Report(line, cells, Map.Origin, "is out of order, or there twice. Sort the rows by this column.");
+            previous = row?.Number ?? previous;
+        }
+
+        if (counts.Sum() is > 0 and var all)
+            problems.Add(
+                $"{(all > problems.Count ? $"Further problems: {all - problems.Count:N0}. " : "")}No row was sent. Correct the file, and load it again."
+            );
+        return problems;
+
+        void Report(long line, Cell[] cells, int position, string problem)
+        {
+            if (++counts[position + 1] > MaxProblemsOfColumn || problems.Count == TableException.MaxProblems)
+                return;
+            problems.Add(
+                position < 0
+                    ? $"Line {line} {problem}"
+                    : $"Line {line}, column {(Map.Header.Names[position] is [_, ..] name ? ErrorText.Abridge(name, 60) : position + 1)}: {(cells[position].Text is [_, ..] text ? $"'{ErrorText.Abridge(text, 60)}'" : "The cell")} {problem}"
+            );
         }
     }
 
@@ -120,22 +162,17 @@ internal sealed class CallTable : IDisposable
     /// <returns>Null if the row is faulty.</returns>
     private TableRow? ToRow(long line, long number, Cell[] cells, Action<int, string> report)
     {
-        if (FindShapeProblem(cells) is { } problem)
-        {
-            report(-1, problem);
-            return null;
-        }
-
-        var (key, inDoubtSince, faulty) = ("", default(long?), default(HashSet<int>));
+        _survey.Line = line;
+        var (key, origin, faulty) = ("", default(RowOrigin), default(HashSet<int>));
         for (var position = 0; position < Math.Min(cells.Length, Map.Columns.Length); position++)
         {
             try
             {
-                cells[position] = Unescape(cells[position], position);
+                cells[position] = Clean(cells[position], position);
                 if (position == Map.Key)
                     key = CellParser.ParseKey(cells[position], _schema.Type!);
                 else if (position == Map.Origin)
-                    (number, inDoubtSince) = ParseOrigin(cells[position]);
+                    origin = ParseOrigin(cells[position]);
             }
             catch (FormatException refused)
             {
@@ -143,6 +180,11 @@ internal sealed class CallTable : IDisposable
             }
         }
 
+        if (faulty is null && origin?.HasKey(key) == false)
+            Refuse(
+                Map.Key,
+                $"is not the key that was rejected. If you have changed it on purpose, delete the end of its {RejectedFile.RowColumn}, from the #."
+            );
         List<GrainArgument> arguments = [];
         var bytes = EnvelopeBytes + (6 * key.Length); // JSON may take six bytes for a character
         foreach (var parameter in _parameters.Where(parameter => !IsLeftOut(parameter, cells)))
@@ -157,11 +199,10 @@ internal sealed class CallTable : IDisposable
 
         if (bytes > _maxRequestBytes)
             Refuse(-1, $"needs a request of about {bytes:N0} bytes, but the cluster allows {_maxRequestBytes:N0}.");
-        bytes += cells.Sum(static cell => sizeof(char) * (cell.Text?.Length + 8 ?? 8));
         return faulty is null
-            ? new(line, number, cells, new(_schema.Key, key, _method, [.. arguments]), bytes)
+            ? new(line, origin?.Number ?? number, [cells], new(_schema.Key, key, _method, [.. arguments]), bytes)
             {
-                InDoubtSince = inDoubtSince,
+                InDoubtSince = origin?.InDoubtSince,
             }
             : null;
 
@@ -172,31 +213,23 @@ internal sealed class CallTable : IDisposable
         }
     }
 
-    private string? FindShapeProblem(Cell[] cells)
-    {
-        var names = Map.Header.Names;
-        if (
-            cells.Length <= Array.FindLastIndex(names, static name => name is not "")
-            || cells.Skip(names.Length).Any(static cell => !string.IsNullOrWhiteSpace(cell.Text))
-        )
-            return $"has {cells.Length} cells, but the header has {names.Length}. A cell that contains the separator needs quotes.";
-        return
-            names.Length > 1
-            && cells[Map.Key].Text == names[Map.Key]
-            && cells.Select(static cell => cell.Text ?? "").SequenceEqual(names)
-            ? "repeats the header."
-            : null;
-    }
-
-    private Cell Unescape(Cell cell, int position) =>
-        Map.Columns[position] is { } column ? _parser.Unescape(cell, column.IsText || position == Map.Key)
-        : position == Map.Key ? _parser.Unescape(cell, isText: true)
-        : Map.IsIgnored[position] || string.IsNullOrWhiteSpace(cell.Text) ? cell
+    private Cell Clean(Cell cell, int position) =>
+        Map.Columns[position] is not null || position == Map.Key ? _cleaner.Clean(cell, position)
+        // An ignored cell would otherwise get another apostrophe in each file of rejected rows.
+        : Map.IsIgnored[position] || cell.IsBlank
+            ? (
+                Map.Origin >= 0 && cell.Text is ['\'', _, ..] text && Map.Header.Separator != TableWriter.Workbook
+                    ? cell with
+                    {
+                        Text = text[1..],
+                    }
+                    : cell
+            )
         : throw new FormatException("is in a column without a name. Name the column, or give --ignore-column ''.");
 
-    private (long Number, long? InDoubtSince) ParseOrigin(Cell cell) =>
-        RejectedFile.ParseRow(cell.Text) is var (load, number, inDoubtSince) && (Origin ??= load) == load
-            ? (number, inDoubtSince)
+    private RowOrigin ParseOrigin(Cell cell) =>
+        RowOrigin.Parse(cell.Text) is { } origin && (Origin ??= origin.Load) == origin.Load
+            ? origin
             : throw new FormatException(
                 "names no row of the load that has written this file. Leave this column as it was, and put other rows into a file of their own."
             );
@@ -244,11 +277,14 @@ internal sealed class CallTable : IDisposable
             try
             {
                 // A spreadsheet cannot save an empty text in quotes. Where null is not allowed, the cell can mean nothing else.
-                _parser.Write(
-                    _json,
-                    column,
-                    isEmpty && !column.IsText ? throw new FormatException("needs a value.") : cells[position].Text ?? ""
-                );
+                if (isEmpty && !column.IsText)
+                    throw new FormatException("needs a value.");
+                // JSON takes many times its size when it is parsed. Hex, which shrinks most, takes two thirds.
+                if (cells[position].Text?.Length > 2 * _maxRequestBytes)
+                    throw new FormatException(
+                        $"is too long for a request, which has at most {_maxRequestBytes:N0} bytes."
+                    );
+                _parsers[position]!.Write(_json, cells[position]);
             }
             catch (FormatException refused)
             {

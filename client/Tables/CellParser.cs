@@ -6,15 +6,18 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Tables;
 
-/// <summary>Converts the cells of one file to the JSON of their columns' types.</summary>
+/// <summary>Converts the cells of one column to the JSON of its type.</summary>
 /// <remarks>Each method throws a <see cref="FormatException"/> whose message continues a sentence that begins with the cell.</remarks>
-internal sealed class CellParser(TableFormat format, char separator)
+internal sealed class CellParser(Column column, TableFormat format, Survey survey)
 {
     private const int MaxKeyChars = 1024;
     private const int MaxJsonDepth = 32; // a value has at most 28 levels
 
-    private readonly NumberParser _numbers = new(format.HasDecimalComma, separator);
-    private readonly TimeParser _times = new(format);
+    public ColumnForm Form { get; } = new(survey);
+
+    private NumberParser Numbers => field ??= new(format, Form);
+
+    private TimeParser Times => field ??= new(format, Form);
 
     /// <summary>Spells a key as the replicas do, so that the rows of one grain have equal keys.</summary>
     /// <param name="type">The type of the grain's keys in its schema.</param>
@@ -23,11 +26,7 @@ internal sealed class CellParser(TableFormat format, char separator)
         if (cell.Text is not { Length: > 0 and <= MaxKeyChars } key)
             throw new FormatException($"is no key, which has 1 to {MaxKeyChars} characters.");
         if (type is "string")
-            return cell.IsQuoted || key.AsSpan().Trim().Length == key.Length
-                ? key
-                : throw new FormatException(
-                    "is a key with a space at one end. Remove the space, or put the key in quotes."
-                );
+            return key;
         var plus = type.Contains('+', StringComparison.Ordinal) ? key.IndexOf('+', StringComparison.Ordinal) : -1;
         var (primary, extension) = plus < 0 ? (key, "") : (key[..plus], key[plus..]);
         if (type.StartsWith("guid", StringComparison.Ordinal))
@@ -37,40 +36,16 @@ internal sealed class CellParser(TableFormat format, char separator)
             : throw new FormatException("is not a whole number, which this type's keys are.");
     }
 
-    /// <summary>Applies the choices about apostrophes and null to a cell as the file has it.</summary>
-    /// <param name="isText">True if any word could be a value of the column.</param>
-    public Cell Unescape(Cell cell, bool isText)
-    {
-        if (cell.Text is not { } text)
-            return cell;
-        if (!cell.IsQuoted && text == format.NullWord)
-            return default;
-        if (!cell.IsQuoted && format.NullWord is null && Cell.IsNullWord(text))
-            return isText
-                ? throw new FormatException(
-                    $"may mean null. If so, give --null '{text}'. If it is text, give --null ''."
-                )
-                : default;
-        if (text is not ['\'', .. var rest] || format.RemovesApostrophes == false)
-            return cell;
-        return format.RemovesApostrophes is null
-                ? throw new FormatException(
-                    "begins with an apostrophe, which may only keep it from being a formula. For a table that pbft has written, give --apostrophes remove. Otherwise give --apostrophes keep."
-                )
-            : rest is "" ? Cell.ObjectMark
-            : cell with { Text = rest };
-    }
-
-    public void Write(Utf8JsonWriter json, Column column, string cell)
+    public void Write(Utf8JsonWriter json, Cell cell)
     {
         var type = column.Type.Name;
-        var text = column.IsText || type is "char" ? cell : cell.Trim();
+        var text = (column.IsText || type is "char" ? cell.Text : cell.Text?.Trim()) ?? "";
         if (column.Type.Arguments is not [] || column.Definition is { Kind: SchemaKind.Class } || type is "other")
             WriteJson(json, text, type);
         else if (type is "boolean")
             json.WriteBooleanValue(ParseBoolean(text));
         else
-            json.WriteStringValue(ParseString(column, text)); // the replicas also read a number from a string
+            json.WriteStringValue(ParseString(text, cell.Kind)); // the replicas also read a number from a string
     }
 
     private static void WriteJson(Utf8JsonWriter json, string text, string type)
@@ -96,13 +71,36 @@ internal sealed class CellParser(TableFormat format, char separator)
             new($"is not JSON such as {(isList ? """["a","b"]""" : """{"a":1}""")}.", cause);
     }
 
-    private static bool ParseBoolean(string text) =>
+    private bool ParseBoolean(string text) =>
         text.ToUpperInvariant() switch
         {
+            _ when text.Equals(format.Booleans?.True, StringComparison.OrdinalIgnoreCase) => true,
+            _ when text.Equals(format.Booleans?.False, StringComparison.OrdinalIgnoreCase) => false,
             "TRUE" or "T" or "YES" or "Y" or "1" => true,
             "FALSE" or "F" or "NO" or "N" or "0" => false,
-            _ => throw new FormatException("is neither true nor false."),
+            _ => throw new FormatException(
+                "is neither true nor false. Give the file's words, as in --booleans WAHR/FALSCH."
+            ),
         };
+
+    private string ParseBytes(string text)
+    {
+        var digits = text is ['0' or '\\', 'x', .. var rest] ? rest : text;
+        var hex =
+            digits.Length % 2 == 0 && digits.All(char.IsAsciiHexDigit)
+                ? Convert.ToBase64String(Convert.FromHexString(digits))
+                : null;
+        var base64 = Base64.IsValid(text) ? text : null;
+        if (format.IsHex is not { } isHex)
+            return Form.Choose(
+                ("Base64", base64),
+                ("hex", hex),
+                "Give --bytes hex or --bytes base64.",
+                showsValues: false
+            ) ?? throw new FormatException("is neither hex nor Base64.");
+        Form.NoteOption(isHex ? "hex" : "Base64");
+        return (isHex ? hex : base64) ?? throw new FormatException($"is not {(isHex ? "hex" : "Base64")}.");
+    }
 
     private static string ParseGuid(string text) =>
         Guid.TryParse(text, out var guid) ? $"{guid}" : throw new FormatException("is not a Guid.");
@@ -112,12 +110,13 @@ internal sealed class CellParser(TableFormat format, char separator)
         var names = definition.All(SchemaKind.Value).Select(static value => value.Key).ToArray();
         if (names.Contains(text))
             return text;
-        // A value without a name is written as its number. In a table of other origin, only flags may be a number.
-        if (
-            (definition.Kind != SchemaKind.Enum || format.RemovesApostrophes == true)
-            && Int128.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number)
-        )
-            return number.ToString(CultureInfo.InvariantCulture);
+        // An export writes a value without a name as its number.
+        if (Int128.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number))
+            return definition.Kind != SchemaKind.Enum || format.KeepsSuspect
+                ? number.ToString(CultureInfo.InvariantCulture)
+                : throw new FormatException(
+                    $"is none of {string.Join(", ", names)}. To store the number, give --keep-suspect."
+                );
         return definition.Kind == SchemaKind.Enum
             ? Find(text)
             : string.Join(", ", text.Split(',', StringSplitOptions.TrimEntries).Select(Find));
@@ -128,16 +127,16 @@ internal sealed class CellParser(TableFormat format, char separator)
             : throw new FormatException($"is none of {string.Join(", ", names)}.");
     }
 
-    private string ParseString(Column column, string text) =>
+    private string ParseString(string text, CellKind kind) =>
         column.Type.Name switch
         {
             "string" => text,
-            var type when column.Type.IsNumber => _numbers.Parse(text, type),
+            var type when column.Type.IsNumber => Numbers.Parse(text, type, isTyped: kind == CellKind.Number),
             _ when column.Definition is { } values => ParseEnum(values, text),
-            var type when TimeParser.Reads(type) => _times.Parse(text, type),
+            var type when TimeParser.Reads(type) => Times.Parse(text, type, isTyped: kind == CellKind.Date),
             "guid" => ParseGuid(text),
             "char" when text.Length != 1 => throw new FormatException("is not one character."),
-            "byte[]" when !Base64.IsValid(text) => throw new FormatException("is not Base64."),
+            "byte[]" => ParseBytes(text),
             "timespan" when !Duration.TryParse(text, out _) => throw new FormatException(
                 "is not a duration such as 01:30:00 or, with days, 2.12:00:00."
             ),

@@ -49,8 +49,25 @@ internal sealed record Column(string Name, string Member, SchemaType Type, Schem
         }
     }
 
+    /// <summary>Derives the columns of a method whose one list takes rows. The list's element is the last.</summary>
+    public static Column[] OfBatch(SchemaLine grain, SchemaLine method)
+    {
+        var lines = method.Children.ToLookup(static line => SchemaType.Parse(line.Type!).Name is "list");
+        return lines[true].ToArray() is [var list]
+            ?
+            [
+                .. Of(grain, [.. lines[false].Select(static line => (line.Name, line))]),
+                Of(grain, [(list.Name, new(list.Kind, list.Key) { Type = SchemaType.Parse(list.Type!).Arguments[0] })])[
+                    0
+                ],
+            ]
+            : throw new UsageException(
+                $"--batch needs a method with exactly one list, but {method.Key} has {lines[true].Count()}."
+            );
+    }
+
     /// <summary>Lets <c>Valid Until</c> and <c>valid_until</c> name the column <c>validUntil</c>.</summary>
     public static string Normalize(string header) =>
-        string.Concat(header.Where(static sign => !char.IsWhiteSpace(sign) && sign is not ('_' or '-')))
+        string.Concat(header.Where(static sign => !char.IsWhiteSpace(sign) && sign is not ('_' or '-' or '\uFEFF')))
             .ToUpperInvariant();
 }

@@ -12,7 +12,7 @@ internal sealed class ColumnMap
     public ColumnMap(TableFile file, Column[] parameters, TableFormat format)
     {
         var leaves = parameters.SelectMany(static parameter => parameter.Leaves).ToArray();
-        Header = file.FindHeader(format.KeyColumn, leaves.Select(static leaf => leaf.Name));
+        Header = file.FindHeader(leaves.Select(static leaf => leaf.Name));
         var names = Header.Names;
         Key = Array.IndexOf(names, format.KeyColumn) is >= 0 and var exact
             ? exact

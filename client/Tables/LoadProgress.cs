@@ -7,7 +7,7 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole.Tables;
 
-/// <summary>What a load is bound to. Call ids protect a row only in one cluster, and under one key.</summary>
+/// <summary>What a load is bound to. Call ids protect a row only under one key, and in a cluster that has them.</summary>
 /// <param name="Call">The grain type and the method.</param>
 /// <param name="File">The digest of the table.</param>
 /// <param name="Format">The digest of the options with which the table is read.</param>
@@ -178,6 +178,12 @@ internal sealed class LoadProgress : IDisposable
             head >> 8
         );
         return Encode(row, progress, stackalloc byte[RecordBytes]).SequenceEqual(record) ? progress : throw Damaged();
+    }
+
+    public IEnumerable<(long Row, RowProgress Progress)> ReadAll()
+    {
+        for (var row = 1L; row <= Binding.Rows; row++)
+            yield return (row, Read(row));
     }
 
     public void Write(long row, RowProgress progress) =>

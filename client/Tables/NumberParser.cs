@@ -1,29 +1,43 @@
 using System.Globalization;
 using System.Numerics;
 using System.Text.RegularExpressions;
+using OrleansPbft.Core;
 
 namespace OrleansPbft.ClientConsole.Tables;
 
-/// <summary>Converts the numbers of one file to JSON. It rounds no integer and no decimal, and guesses nothing.</summary>
-/// <param name="hasDecimalComma">Null if the user has not chosen.</param>
-/// <param name="separator">The separator of the file's cells.</param>
-internal sealed partial class NumberParser(bool? hasDecimalComma, char separator)
+/// <summary>Converts the numbers of one column to JSON. It rounds no integer and no decimal, and guesses nothing.</summary>
+internal sealed partial class NumberParser(TableFormat format, ColumnForm form)
 {
-    private const string Choice = "Give --decimal point or --decimal comma.";
+    private const int SpreadsheetDigits = 15;
+    private const string Point = "a decimal point";
+    private const string Comma = "a decimal comma";
 
-    // Programs that separate cells with commas write decimal points. So there 1.500 is 1.5, unless the file also has 2,5.
-    private bool _hasSeenComma;
-    private bool _hasAssumedPoint;
+    /// <summary>True if a spreadsheet may have rounded a number of JSON, or has shown less than it stores.</summary>
+    public static bool HasTooManyDigits(string number) =>
+        DigitsOf(number).Length > SpreadsheetDigits
+        || number.Split('.', 'E')[0].TrimStart('-', '0').Length > SpreadsheetDigits;
 
+    /// <summary>True if a spreadsheet holds a number of JSON exactly. A long integer could not be told from a rounded one.</summary>
+    public static bool FitsSpreadsheet(string number) =>
+        number is "0"
+        || (
+            number is not ['0', not '.', ..]
+            && !HasTooManyDigits(number)
+            && Math.Abs(double.Parse(number, CultureInfo.InvariantCulture)) is > 1e-300 and < 1e15
+        )
+        || (number is ['0', '.', ..] && DigitsOf(number) is "");
+
+    /// <param name="isTyped">True for a workbook's number, which has a decimal point in every language.</param>
     /// <param name="type">The name of the type in a schema.</param>
     /// <exception cref="FormatException">The message continues a sentence that begins with the cell.</exception>
-    public string Parse(string text, string type)
+    public string Parse(string text, string type, bool isTyped = false)
     {
         var isFloat = type is "single" or "double";
         if (isFloat && text is "NaN" or "Infinity" or "-Infinity")
             return text;
         var isInteger = !isFloat && type is not "decimal";
-        var number = IsPlain(text) ? text : Choose(text.Replace('−', '-'), isInteger);
+        var number =
+            IsPlain(text) && format.IsPercentFraction != false ? text : ReadWithSigns(text.Replace('−', '-'), isTyped);
         // A spreadsheet writes 123456789012 as 1.23457E+11.
         if (
             !isFloat
@@ -45,7 +59,7 @@ internal sealed partial class NumberParser(bool? hasDecimalComma, char separator
     }
 
     private static bool IsPlain(string text) =>
-        text is [not '0', ..] && !text.AsSpan().ContainsAnyExceptInRange('0', '9');
+        text.AsSpan(text is ['-', ..] ? 1 : 0) is [not '0', ..] digits && !digits.ContainsAnyExceptInRange('0', '9');
 
     /// <summary>Returns the number as JSON; null if it is none with this decimal sign.</summary>
     private static string? Read(string text, char decimalSign)
@@ -101,29 +115,64 @@ internal sealed partial class NumberParser(bool? hasDecimalComma, char separator
     )]
     private static partial Regex Grammar();
 
-    private string Choose(string text, bool isInteger)
+    /// <summary>Splits a cell into its digits, and the signs that a spreadsheet shows around them.</summary>
+    [GeneratedRegex(
+        @"^(?<open>\()?(?<sign>[+-])?(?<unit>[^0-9.,+()-]*)(?(open)|(?<open>\()?)(?<number>[+-]?[0-9.,](.*[0-9.,])?)(?<unit>[^0-9()]*)(?(open)\))(?<unit>[^0-9()]*)\z",
+        RegexOptions.ExplicitCapture | RegexOptions.Singleline
+    )]
+    private static partial Regex Signs();
+
+    private string ReadWithSigns(string text, bool isTyped)
     {
-        if (hasDecimalComma is { } comma)
-            return Read(text, comma ? ',' : '.')
-                ?? throw new FormatException(
-                    $"is not a number with a decimal {(comma ? "comma" : "point")}, and without a currency or brackets."
-                );
-        var (withPoint, withComma) = (Read(text, '.'), text.AsSpan().ContainsAny('.', ',') ? Read(text, ',') : null);
-        if (withPoint is not null && withComma is not null)
+        var unit = "";
+        if (text.AsSpan().ContainsAnyExcept("0123456789.,-"))
         {
-            if (separator != ',' || isInteger || _hasSeenComma || text.Contains(',', StringComparison.Ordinal))
-                throw new FormatException($"may mean {withPoint} or {withComma}. {Choice}");
-            _hasAssumedPoint = true;
-        }
-        else if (withComma is not null)
-        {
-            _hasSeenComma = true;
-            if (_hasAssumedPoint)
-                throw new FormatException(
-                    $"has a decimal comma, so an earlier number such as 1.500 is ambiguous. {Choice}"
-                );
+            if (Signs().Match(text) is not { Success: true, Groups: var parts })
+                throw new FormatException("is not a number.");
+            unit = string.Concat(parts["unit"].Captures.Select(static part => part.Value)).Trim();
+            text = $"{(parts["open"].Success ? "-" : "")}{parts["sign"]}{parts["number"]}";
         }
 
-        return withPoint ?? withComma ?? throw new FormatException("is not a number.");
+        var number = isTyped ? Read(text, '.') ?? throw new FormatException("is not a number.") : Choose(text);
+        if (format.IsPercentFraction == false)
+            form.Prove(
+                unit is "%" ? "percentages as numbers" : "no percent sign",
+                "Write all alike, or give --percent fraction."
+            );
+        if (unit is "%" && format.IsPercentFraction != false)
+        {
+            form.NoteOption("percentages as fractions");
+            return format.IsPercentFraction is null
+                    ? throw new FormatException(
+                        "is a percentage. Give --percent fraction if 12% is 0.12, or --percent number if it is 12."
+                    )
+                : number.Contains('E', StringComparison.Ordinal)
+                    ? throw new FormatException("is a percentage with an exponent.")
+                : $"{number}E-2";
+        }
+
+        if (unit is "" or "%")
+            return number;
+        if (!format.Currencies.Contains(unit))
+            throw new FormatException(
+                $"is not a number. If {ErrorText.Abridge(unit, 20)} is its currency, give --currency '{ErrorText.Abridge(unit, 20)}'."
+            );
+        form.Prove($"the currency {unit}", "Convert the amounts, or load each currency from a file of its own.");
+        return number;
+    }
+
+    private string Choose(string text)
+    {
+        if (format.HasDecimalComma is { } comma)
+        {
+            form.NoteOption(comma ? Comma : Point);
+            return Read(text, comma ? ',' : '.')
+                ?? throw new FormatException($"is not a number with {(comma ? Comma : Point)}.");
+        }
+
+        var withPoint = Read(text, '.');
+        var withComma = text.AsSpan().ContainsAny('.', ',') ? Read(text, ',') : withPoint;
+        return form.Choose((Point, withPoint), (Comma, withComma), "Give --decimal point or --decimal comma.")
+            ?? throw new FormatException("is not a number.");
     }
 }

@@ -1,4 +1,3 @@
-using System.Globalization;
 using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole.Tables;
@@ -21,58 +20,45 @@ internal sealed class RejectedFile : IDisposable
     private readonly int[] _positions;
     private readonly string _load;
 
-    public RejectedFile(ColumnMap map, string load)
+    public RejectedFile(ColumnMap map, string load, string? sheet)
     {
         var names = map.Header.Names;
-        (_map, _load, _writer) = (map, load, TableWriter.ToStream(_scratch, map.Header.Separator));
+        (_map, _load, _writer) = (map, load, TableWriter.ToStream(_scratch, map.Header.Separator, sheet));
         _positions = [.. Enumerable.Range(0, names.Length).Where(i => names[i] is not (RowColumn or ReasonColumn))];
         foreach (var name in _positions.Select(i => names[i]).Append(RowColumn).Append(ReasonColumn))
             _writer.Write(name);
         _writer.EndRow();
     }
 
-    /// <summary>Reads a cell of <see cref="RowColumn"/>; null if <see cref="Add"/> has not written it.</summary>
-    public static (string Load, long Number, long? InDoubtSince)? ParseRow(string? cell)
-    {
-        return cell?.Split('/') switch
-        {
-            [var load, var row] when Parse(row) is { } number => (load, number, null),
-            [var load, var row, var sent] when Parse(row) is { } number && Parse(sent) is { } at => (load, number, at),
-            _ => null,
-        };
-
-        static long? Parse(string digits) =>
-            long.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out var value) && value > 0
-                ? value
-                : null;
-    }
-
     public void Add(TableRow row, RowResult result)
     {
-        foreach (var position in _positions)
+        RowOrigin origin = new(
+            _load,
+            row.Number,
+            result.End == RowEnd.InDoubt ? result.Progress.SentAt : null,
+            RowOrigin.DigestOf(row.Call.Key)
+        );
+        foreach (var cells in row.Rows)
         {
-            var cell = row.Cells.ElementAtOrDefault(position);
-            if (_map.Columns[position] is { Type.IsNumber: true } && cell.Text?.Any(char.IsAsciiDigit) == true)
-                _writer.WriteCheckedNumber(cell.Text);
-            else
-                _writer.Write(cell);
+            foreach (var position in _positions)
+                _writer.WriteProtected(cells.ElementAtOrDefault(position));
+            _writer.Write($"{origin}");
+            _writer.Write(result.Reason);
+            _writer.EndRow();
         }
-
-        var doubt = result.End == RowEnd.InDoubt ? $"/{result.Progress.SentAt}" : "";
-        _writer.Write(string.Create(CultureInfo.InvariantCulture, $"{_load}/{row.Number:D10}{doubt}")); // so that it sorts as text
-        _writer.Write(result.Reason);
-        _writer.EndRow();
     }
 
     /// <summary>Saves the rows beside the progress file, and returns the path. No earlier file is replaced, because it may have corrections.</summary>
     public string Save(string progressPath)
     {
+        _writer.Complete();
         _writer.Dispose();
         var name = Path.ChangeExtension(progressPath, null);
-        var stem = name.EndsWith(".csv", StringComparison.OrdinalIgnoreCase) ? name[..^".csv".Length] : name;
+        var extension = _map.Header.Separator == TableWriter.Workbook ? ".xlsx" : ".csv";
+        var stem = name.EndsWith(extension, StringComparison.OrdinalIgnoreCase) ? name[..^extension.Length] : name;
         var path = Enumerable
             .InfiniteSequence(1, 1)
-            .Select(number => $"{stem}{Suffix}{(number == 1 ? "" : $"-{number}")}.csv")
+            .Select(number => $"{stem}{Suffix}{(number == 1 ? "" : $"-{number}")}{extension}")
             .First(static candidate => !Path.Exists(candidate));
         _scratch.Position = 0;
         FileSync.Replace(path, _scratch.CopyTo);

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Runtime.CompilerServices;
 using OrleansPbft.Client;
 
 namespace OrleansPbft.ClientConsole.Tables;
@@ -8,6 +9,9 @@ internal enum RowEnd
 {
     Loaded,
     LoadedEarlier,
+
+    /// <summary>The progress file counts the row as loaded, but its id is too old to ask the cluster.</summary>
+    Unchecked,
 
     /// <summary>The row has failed, and has changed nothing.</summary>
     Rejected,
@@ -46,19 +50,31 @@ internal sealed class RowSender(GrainClient grains, string load, long retention,
     /// <summary>The time for <see cref="RowProgress.SentAt"/>. A monotonic clock would stop while the machine sleeps.</summary>
     public long Now => time.GetUtcNow().ToUnixTimeSeconds();
 
+    /// <summary>Asks the cluster about each row that has been sent, and whose id it must still know if the row has run there.</summary>
+    public async IAsyncEnumerable<(long Row, RowProgress Progress, CallIdStatus Status)> AskAllAsync(
+        LoadProgress progress,
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
+    {
+        foreach (
+            var rows in progress
+                .ReadAll()
+                .Where(one => one.Progress.State != RowState.Open && IsKept(one.Progress))
+                .Chunk(TableLoader.MaxCalls)
+        )
+        {
+            var statuses = await Task.WhenAll(rows.Select(one => AskAsync(one.Row, one.Progress, cancellationToken)));
+            foreach (var (one, status) in rows.Zip(statuses))
+                yield return (one.Row, one.Progress, status);
+        }
+    }
+
     /// <summary>Asks what has become of a row that an earlier run has sent.</summary>
     public async Task<RowResult> SettleAsync(TableRow row, RowProgress sent, CancellationToken cancellationToken)
     {
         try
         {
-            var id = IdOf(row, sent);
-            var outcome = await CallRetry.RunAsync(
-                id,
-                () => grains.ReadAsync<CallIdOutcome>(GrainCall.GetOutcome(id), cancellationToken),
-                time,
-                cancellationToken
-            );
-            return outcome.Status switch
+            return await AskAsync(row.Number, sent, cancellationToken) switch
             {
                 CallIdStatus.Done => new(RowEnd.LoadedEarlier, sent with { State = RowState.Done }),
                 CallIdStatus.Failed => new(RowEnd.SendAgain, new(RowState.Open, sent.Attempt + 1)),
@@ -91,10 +107,21 @@ internal sealed class RowSender(GrainClient grains, string load, long retention,
     )
     {
         HasSent = true;
-        var (call, mayHaveRun) = (row.Call with { Id = IdOf(row, sent) }, !isFirst);
+        var (call, mayHaveRun) = (row.Call with { Id = IdOf(row.Number, sent) }, !isFirst);
         RowProgress done = sent with { State = RowState.Done };
         try
         {
+            // An earlier attempt may have failed in a copy of this cluster, and have run here.
+            for (
+                var earlier = done with { Attempt = 0 };
+                earlier.Attempt < sent.Attempt;
+                earlier = earlier with { Attempt = earlier.Attempt + 1 }
+            )
+            {
+                if (await AskAsync(row.Number, earlier, cancellationToken) == CallIdStatus.Done)
+                    return new(RowEnd.LoadedEarlier, earlier with { SentAt = 0 }); // its age is not known
+            }
+
             return await CallRetry.RunAsync(call.Id, AttemptAsync, time, cancellationToken);
         }
         catch (PbftResultDroppedException)
@@ -148,16 +175,27 @@ internal sealed class RowSender(GrainClient grains, string load, long retention,
         }
     }
 
-    private bool IsKept(RowProgress sent) =>
-        Now - sent.SentAt is >= -MaxClockStepSeconds and var age && age < retention;
+    public bool IsKept(RowProgress sent) => Now - sent.SentAt is >= -MaxClockStepSeconds and var age && age < retention;
 
-    private string IdOf(TableRow row, RowProgress progress) =>
-        string.Create(CultureInfo.InvariantCulture, $"{load}/{row.Number}/{progress.Attempt}");
+    private async Task<CallIdStatus> AskAsync(long row, RowProgress sent, CancellationToken cancellationToken)
+    {
+        var id = IdOf(row, sent);
+        var outcome = await CallRetry.RunAsync(
+            id,
+            () => grains.ReadAsync<CallIdOutcome>(GrainCall.GetOutcome(id), cancellationToken),
+            time,
+            cancellationToken
+        );
+        return outcome.Status;
+    }
+
+    private string IdOf(long row, RowProgress progress) =>
+        string.Create(CultureInfo.InvariantCulture, $"{load}/{row}/{progress.Attempt}");
 
     private RowResult Expired(TableRow row, RowProgress sent) =>
         new(
             RowEnd.InDoubt,
             sent,
-            $"In doubt: the call {IdOf(row, sent)} was sent at {DateTimeOffset.FromUnixTimeSeconds(sent.SentAt):u}, and its id may have expired. Read the grain or its history. If the row has run, delete it here. If not, load it with --resend-in-doubt."
+            $"In doubt: the call {IdOf(row.Number, sent)} was sent at {DateTimeOffset.FromUnixTimeSeconds(sent.SentAt):u}, and its id may have expired. Read the grain or its history. If the row has run, delete it here. If not, load it with --resend-in-doubt."
         );
 }

@@ -140,6 +140,8 @@ internal sealed class StateTable
             _writer.Write(isMarked ? Cell.ObjectMark : default);
         else if (value.GetValueKind() == JsonValueKind.Number)
             _writer.WriteNumber(value.ToJsonString());
+        else if (column.Type.Name is "boolean" or "dateonly" or "localdate")
+            _writer.Write(new Cell($"{value}", Kind: column.Type.Name is "boolean" ? CellKind.Boolean : CellKind.Date));
         else
             _writer.Write(
                 value.GetValueKind() == JsonValueKind.String

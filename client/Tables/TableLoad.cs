@@ -21,6 +21,9 @@ internal sealed record TableLoad(string Grain, string Method, string File, Table
     /// <inheritdoc cref="RowSender.ResendsInDoubt"/>
     public bool ResendsInDoubt { get; init; }
 
+    /// <summary>True if the user vouches that the cluster was recovered from the one in which the load began.</summary>
+    public bool IsRecovered { get; init; }
+
     public async Task<CommandOutput> RunAsync(
         GrainClient grains,
         ClusterId cluster,
@@ -34,7 +37,7 @@ internal sealed record TableLoad(string Grain, string Method, string File, Table
                 $"{File} is a pipe, so the load cannot keep its progress beside it. Name a file for that, as in --progress table.progress, and give the same one to continue."
             );
         var schema = await grains.GetSchemaAsync(Grain, Method, cancellationToken);
-        using var file = await TableFile.OpenAsync(File, cancellationToken);
+        using var file = await TableFile.OpenAsync(File, Format, io, cancellationToken);
         using var table = new CallTable(file, schema, Format, maxRequestBytes);
         table.Check(io, cancellationToken);
         if (ResendsInDoubt && table.Origin is null)
@@ -49,37 +52,76 @@ internal sealed record TableLoad(string Grain, string Method, string File, Table
             return CommandOutput.Done(
                 [
                     $"{File} has {Rows(table.Count)} below its header in line {table.Map.Header.Line}. All fit {Grain}.{Method}. Nothing was sent.",
+                    .. table.Reading.Describe(),
                 ],
-                new { rows = table.Count }
+                new { rows = table.Count },
+                table.Reading
             );
 
         // Every answer about an id has the retention, in a local cluster too.
         var retention = (
             await grains.ReadAsync<CallIdOutcome>(GrainCall.GetOutcome("load"), cancellationToken)
         ).RetentionSeconds;
-        var format = Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(Format.Fingerprint)));
         LoadBinding wanted = new(
             $"{cluster}",
             $"{grains.Client.Id}",
             $"{Grain}.{Method}",
             file.Digest,
-            format,
-            table.Count
+            DigestOf(Format),
+            table.LastNumber
         )
         {
             Choices = Format.Choices,
         };
         using var progress = LoadProgress.Open(Locate(table, wanted));
         RequireBinding(progress, wanted, table.Origin);
-        progress.BeginRun(retention, handsOver: table.Origin is not null);
-        RowSender sender = new(grains, progress.Binding.Id, progress.Retention, io.Time)
+        RowSender sender = new(grains, progress.Binding.Id, Math.Min(progress.Retention, retention), io.Time)
         {
             ResendsInDoubt = ResendsInDoubt,
         };
+        // A recovered cluster has another id, but knows the load's calls.
+        if (
+            progress.Binding.Cluster != wanted.Cluster
+            && !IsRecovered
+            && !await sender
+                .AskAllAsync(progress, cancellationToken)
+                .AnyAsync(static one => one.Status != CallIdStatus.NotRecorded, cancellationToken)
+        )
+            throw Mismatch(
+                progress,
+                table.Origin,
+                $"is of a load into the cluster {progress.Binding.Cluster}. This is {wanted.Cluster}, which knows none of its calls, or their ids have expired. If this cluster was recovered from that one, give --recovered."
+            );
+        progress.BeginRun(retention, handsOver: table.Origin is not null);
         return await SendAsync(table, progress, sender, io, cancellationToken);
     }
 
     private static string Rows(long count) => count == 1 ? "1 row" : $"{count:N0} rows";
+
+    private static string DigestOf(TableFormat format) =>
+        Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(format.Fingerprint)));
+
+    /// <summary>Puts the rows in doubt that the cluster lacks, as after a restore or a rehearsal on a copy, and counts them.</summary>
+    private static async Task<long> ReopenLostAsync(
+        LoadProgress progress,
+        RowSender sender,
+        ConsoleIo io,
+        CancellationToken cancellationToken
+    )
+    {
+        var lost = 0L;
+        await foreach (var (row, sent, status) in sender.AskAllAsync(progress, cancellationToken))
+        {
+            if (row % ProgressEveryRows == 0)
+                io.ShowProgress($"asking the cluster: row {row:N0}");
+            if (sent.State != RowState.Done || status == CallIdStatus.Done)
+                continue;
+            progress.Write(row, sent with { State = RowState.Sent });
+            lost++;
+        }
+
+        return lost;
+    }
 
     private string Locate(CallTable table, LoadBinding wanted)
     {
@@ -104,29 +146,25 @@ internal sealed record TableLoad(string Grain, string Method, string File, Table
             );
         var problem =
             origin is not null && origin != bound.Id ? $"is of {bound.Id}, but the rows are of {origin}."
-            : bound.Cluster != wanted.Cluster
-                ? $"is of a load into the cluster {bound.Cluster}, but this is {wanted.Cluster}."
             : bound.Client != wanted.Client
                 ? $"is of a load with the key {bound.Client}, but yours is {wanted.Client}. Continue with that key."
             : bound.Call != wanted.Call ? $"is of a load through {bound.Call}."
             : origin is not null ? null
             : bound.File != wanted.File
                 ? $"is of a load of other contents, so {File} has changed. Continue with the unchanged file, and make corrections in the file of rejected rows."
-            : bound.Format != wanted.Format
+            : !Format.WithEarlierFormats().Select(DigestOf).Contains(bound.Format) || bound.Rows != wanted.Rows
                 ? "is of a load with other options for reading the table. Continue with the same options."
             : null;
-        if (problem is null)
-            return;
-        var (done, sent) = (0L, 0L);
-        for (var row = 1L; row <= bound.Rows; row++)
-        {
-            var state = progress.Read(row).State;
-            (done, sent) = (done + (state == RowState.Done ? 1 : 0), sent + (state == RowState.Sent ? 1 : 0));
-        }
+        if (problem is not null)
+            throw Mismatch(progress, origin, problem);
+    }
 
-        throw new TableException([
+    private static TableException Mismatch(LoadProgress progress, string? origin, string problem)
+    {
+        var counts = progress.ReadAll().CountBy(static one => one.Progress.State).ToDictionary();
+        return new([
             $"{progress.Path} {problem}",
-            $"Of that load's {Rows(bound.Rows)}, {done:N0} are loaded and {sent:N0} in doubt. "
+            $"Of that load's {(progress.Binding.Choices.Contains("--batch") ? "batches" : Rows(progress.Binding.Rows))}, {counts.GetValueOrDefault(RowState.Done):N0} are loaded and {counts.GetValueOrDefault(RowState.Sent):N0} in doubt. "
                 + (
                     origin is null
                         ? "For a new load, which runs every row, delete the progress file, or give another as --progress."
@@ -135,7 +173,7 @@ internal sealed record TableLoad(string Grain, string Method, string File, Table
         ]);
     }
 
-    private static async Task<CommandOutput> SendAsync(
+    private async Task<CommandOutput> SendAsync(
         CallTable table,
         LoadProgress progress,
         RowSender sender,
@@ -144,17 +182,20 @@ internal sealed record TableLoad(string Grain, string Method, string File, Table
     )
     {
         var (counts, ended) = (new long[Enum.GetValues<RowEnd>().Length], 0L);
+        var calls = new long[counts.Length];
         List<string> shown = [];
         string? path;
+        long lost;
         try
         {
-            using var rejected = new RejectedFile(table.Map, progress.Binding.Id);
+            lost = await ReopenLostAsync(progress, sender, io, cancellationToken);
+            using var rejected = new RejectedFile(table.Map, progress.Binding.Id, Format.Sheet);
             using var loader = new TableLoader(table, progress, sender, (row, result) =>
                 OnEnded(row, result, rejected)
             );
             if (await loader.RunAsync(cancellationToken) is { } failure)
                 return Interrupted(failure);
-            path = Loaded() < table.Count ? rejected.Save(progress.Path) : null;
+            path = Loaded() + counts[(int)RowEnd.Unchecked] < table.Count ? rejected.Save(progress.Path) : null;
         }
         // A full disk, for example. A damaged progress file explains itself, unless this run has sent rows.
         catch (Exception failure)
@@ -172,6 +213,7 @@ internal sealed record TableLoad(string Grain, string Method, string File, Table
             rows = table.Count,
             loaded = counts[(int)RowEnd.Loaded],
             loadedEarlier = counts[(int)RowEnd.LoadedEarlier],
+            @unchecked = counts[(int)RowEnd.Unchecked],
             rejected = counts[(int)RowEnd.Rejected],
             waiting = counts[(int)RowEnd.Waiting],
             inDoubt = counts[(int)RowEnd.InDoubt],
@@ -181,32 +223,34 @@ internal sealed record TableLoad(string Grain, string Method, string File, Table
         (long Count, string Words)[] others =
         [
             (json.loadedEarlier, "loaded earlier"),
+            (json.@unchecked, "unchecked"),
             (json.rejected, "rejected"),
             (json.waiting, "waiting"),
             (json.inDoubt, "in doubt"),
         ];
         var summary =
             $"{Rows(json.rows)}: {json.loaded:N0} loaded{string.Concat(others.Where(static one => one.Count > 0).Select(static one => $", {one.Count:N0} {one.Words}"))}.";
-        string[] title = table.HasTitle
-            ? [$"  The text above the header in line {table.Map.Header.Line} was skipped as a title."]
-            : [];
-        return path is null
-            ? CommandOutput.Done(
-                [summary, .. title, $"  Keep {progress.Path}. Without it, the same command runs every row again."],
-                json
-            )
-            : CommandOutput.Done(
-                [
-                    summary,
-                    .. shown,
-                    .. title,
-                    $"{path} has the rows that are not loaded, with their reasons. Correct it, and load it with the same options and --apostrophes remove.",
-                ],
-                json
-            ) with
-            {
-                ExitCode = json.inDoubt > 0 ? ExitCode.NoQuorum : ExitCode.Failure,
-            };
+        List<string> lines = [summary, .. shown, .. table.Reading.Describe()];
+        if (lost > 0)
+            lines.Add(
+                $"  The cluster lacked {lost:N0} of the calls that the progress file had as done, as after a restore or a rehearsal on a copy.{(table.Origin is null ? "" : " Load the first file again, which lists what is still missing.")}"
+            );
+        if (json.@unchecked > 0)
+            lines.Add(
+                "  The progress file has the unchecked rows as loaded, but their call ids have expired. If they went to a copy of this cluster, or it was restored since, read their grains."
+            );
+        lines.Add(
+            path is null
+                ? $"  Keep {progress.Path}. Without it, the same command runs every row again."
+                : $"{path} has the rows that are not loaded, with their reasons. Correct it, and load it with the same options and --apostrophes remove{(Format.SkippedLines is [] && Format.Escapes is null ? "" : ", but without --skip-line and --escapes")}."
+        );
+        return CommandOutput.Done(lines, json, table.Reading) with
+        {
+            ExitCode =
+                path is null ? ExitCode.Done
+                : json.inDoubt > 0 ? ExitCode.NoQuorum
+                : ExitCode.Failure,
+        };
 
         long Loaded() => counts[(int)RowEnd.Loaded] + counts[(int)RowEnd.LoadedEarlier];
 
@@ -228,13 +272,18 @@ internal sealed record TableLoad(string Grain, string Method, string File, Table
 
         void OnEnded(TableRow row, RowResult result, RejectedFile rejected)
         {
-            var count = ++counts[(int)result.End];
+            counts[(int)result.End] += row.Rows.Length;
+            var count = ++calls[(int)result.End];
             if (result.Progress.State != RowState.Done)
                 rejected.Add(row, result);
             if (result.Progress.State != RowState.Done && count <= MaxShownRows)
-                shown.Add($"  Line {row.Line}, key {row.Call.Key}: {result.Reason}");
-            if (++ended % ProgressEveryRows == 0)
-                io.ShowProgress($"loading: {ended:N0} of {table.Count:N0} rows, {ended - Loaded():N0} not loaded");
+                shown.Add(
+                    $"  {(row.Rows.Length == 1 ? "Line" : $"{Rows(row.Rows.Length)} from line")} {row.Line}, key {row.Call.Key}: {result.Reason}"
+                );
+            if ((ended += row.Rows.Length) % ProgressEveryRows < row.Rows.Length)
+                io.ShowProgress(
+                    $"loading: {ended:N0} of {table.Count:N0} rows, {ended - Loaded() - counts[(int)RowEnd.Unchecked]:N0} not loaded"
+                );
         }
     }
 }

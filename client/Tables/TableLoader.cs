@@ -91,9 +91,9 @@ internal sealed class TableLoader(
     {
         Entry entry = new(row) { Progress = progress.Read(row.Number) };
         _window.Enqueue(entry);
-        _windowBytes += row.Bytes;
+        _windowBytes += entry.Bytes;
         if (entry.Progress.State == RowState.Done)
-            entry.Result = new(RowEnd.LoadedEarlier, entry.Progress);
+            entry.Result = new(sender.IsKept(entry.Progress) ? RowEnd.LoadedEarlier : RowEnd.Unchecked, entry.Progress);
         else if (progress.IsHandedOver && table.Origin is null)
             entry.Result = new(
                 entry.Progress.State == RowState.Sent ? RowEnd.InDoubt : RowEnd.Waiting,
@@ -178,7 +178,7 @@ internal sealed class TableLoader(
     {
         while (_window.TryPeek(out var first) && first.Result is { } result)
         {
-            _windowBytes -= _window.Dequeue().Row.Bytes;
+            _windowBytes -= _window.Dequeue().Bytes;
             onEnded(first.Row, result);
         }
     }
@@ -186,6 +186,8 @@ internal sealed class TableLoader(
     private sealed class Entry(TableRow row)
     {
         public TableRow Row => row;
+
+        public long Bytes { get; } = row.Bytes;
 
         public RowProgress Progress { get; set; }
 

@@ -1,11 +1,13 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
+using NodaTime;
+using NodaTime.TimeZones;
 
 namespace OrleansPbft.ClientConsole.Tables;
 
-/// <summary>Converts dates and times to ISO 8601. It guesses no order, no century and no zone.</summary>
+/// <summary>Converts the dates and times of one column to ISO 8601. It guesses no order, no century and no zone.</summary>
 /// <remarks>Each method throws a <see cref="FormatException"/> whose message continues a sentence that begins with the cell.</remarks>
-internal sealed partial class TimeParser(TableFormat format)
+internal sealed partial class TimeParser(TableFormat format, ColumnForm form)
 {
     private const int MaxDecimals = 7; // of .NET. NodaTime's types have two more
 
@@ -31,6 +33,18 @@ internal sealed partial class TimeParser(TableFormat format)
         Calendar = new GregorianCalendar { TwoDigitYearMax = (format.FirstYear ?? 2000) + 99 },
     };
 
+    private DateTimeZone? Zone =>
+        field ??= format.TimeZone is null or TableFormat.KeepZone ? null : FindZone(format.TimeZone);
+
+    /// <summary>Finds a zone by its IANA name or its name on Windows. .NET knows both only with ICU.</summary>
+    public static DateTimeZone FindZone(string name) =>
+        DateTimeZoneProviders.Tzdb.GetZoneOrNull(
+            TzdbDateTimeZoneSource.Default.WindowsToTzdbIds.GetValueOrDefault(name, name)
+        ) ?? throw new UsageException($"There is no time zone '{name}'. Try UTC, or a name such as Europe/Berlin.");
+
+    /// <summary>True for a pattern that is also read without an option.</summary>
+    public static bool IsBuiltIn(string pattern) => Unambiguous.Concat(DayFirst).Concat(MonthFirst).Contains(pattern);
+
     public static bool Reads(string type) =>
         type
             is "dateonly"
@@ -44,7 +58,8 @@ internal sealed partial class TimeParser(TableFormat format)
                 or "instant";
 
     /// <param name="type">The name of the type in a schema.</param>
-    public string Parse(string text, string type)
+    /// <param name="isTyped">True for a workbook's date, to which the user's patterns do not apply.</param>
+    public string Parse(string text, string type, bool isTyped = false)
     {
         var parts = Grammar().Match(text).Groups;
         var (date, zone) = (parts["date"].Value, parts["zone"].Value);
@@ -53,19 +68,32 @@ internal sealed partial class TimeParser(TableFormat format)
         if (decimals.Length > MaxDecimals + (type is "timeonly" or "datetime" or "datetimeoffset" ? 0 : 2))
             throw new FormatException($"has more decimals than the type {type} keeps.");
         var fraction = decimals is "" ? "" : $".{decimals}";
+        var endsDay = parts["clock"].Value is ['2', '4', ..];
+        if (
+            endsDay
+            && (time != default || fraction is not "" || type is "timeonly" or "localtime" or "dateonly" or "localdate")
+        )
+            throw new FormatException("has the hour 24, which only the end of a day with its date can have.");
         if (type is "timeonly" or "localtime")
             return date is "" && zone is ""
                 ? string.Create(CultureInfo.InvariantCulture, $"{time:HH:mm:ss}{fraction}")
                 : throw new FormatException("is not a time of day, such as 13:45:00.");
-        var day = ParseDate(date);
+        var day = (isTyped ? TryParseDate(date, "yyyy-MM-dd") : null) ?? ParseDate(date);
         if (type is "dateonly" or "localdate")
             return time == default && fraction is "" && zone is ""
                 ? day.ToString("O", CultureInfo.InvariantCulture)
                 : throw new FormatException("has a time, but the column takes only a date.");
-        var local = day.ToDateTime(time);
+        if (endsDay && day == DateOnly.MaxValue)
+            throw new FormatException("is after the year 9999.");
+        var local = day.AddDays(endsDay ? 1 : 0).ToDateTime(time);
         if (type is "localdatetime" && zone is not "")
             throw new FormatException("has a zone, but the column takes only a local time.");
-        if (type is "localdatetime" || (type is "datetime" && zone is "" && format.TimeZone is null))
+        if (type is "datetime" && format.TimeZone is null)
+            form.Prove(
+                zone is "" ? "no zone" : "an offset from UTC",
+                "Give --time-zone with the zone of times that have none, or --time-zone keep to store both kinds."
+            );
+        if (type is "localdatetime" || (type is "datetime" && zone is "" && Zone is null))
             return string.Create(CultureInfo.InvariantCulture, $"{local:s}{fraction}");
         var moment = Locate(local, zone);
         return type is "datetime" or "instant"
@@ -92,19 +120,25 @@ internal sealed partial class TimeParser(TableFormat format)
     private DateOnly ParseDate(string text)
     {
         if (format.DateFormats is not [])
+        {
+            form.NoteOption(string.Join(" or ", format.DateFormats));
             return ParseWithPatterns(text);
+        }
+
         if (TryParseDate(text, Unambiguous) is { } date)
             return date;
-        var (dayFirst, monthFirst) = (TryParseDate(text, DayFirst), TryParseDate(text, MonthFirst));
-        return dayFirst is not null && monthFirst is not null && dayFirst != monthFirst
-            ? throw new FormatException(
-                $"may mean {dayFirst:O} or {monthFirst:O}. Give --date-format {(text.Contains('/', StringComparison.Ordinal) ? "d/M/yyyy or M/d/yyyy" : "d-M-yyyy or M-d-yyyy")}."
-            )
-            : dayFirst
-                ?? monthFirst
-                ?? throw new FormatException(
-                    "is not a date such as 2026-12-31. For other forms, give the pattern of each, as in --date-format d/M/yy --first-year 1950."
-                );
+        var chosen = form.Choose(
+            ("the day first", TryParseDate(text, DayFirst)?.ToString("O", CultureInfo.InvariantCulture)),
+            ("the month first", TryParseDate(text, MonthFirst)?.ToString("O", CultureInfo.InvariantCulture)),
+            "Give --date-format for each form in the file, such as d/M/yyyy or M/d/yyyy."
+        );
+        return chosen is not null
+            ? DateOnly.ParseExact(chosen, "O", CultureInfo.InvariantCulture)
+            : throw new FormatException(
+                text.All(char.IsAsciiDigit)
+                    ? "is not a date. If it is a spreadsheet's number of a day, format its column as dates."
+                    : "is not a date such as 2026-12-31. For other forms, give the pattern of each, as in --date-format d/M/yy --first-year 1950."
+            );
     }
 
     private DateOnly ParseWithPatterns(string text) =>
@@ -133,13 +167,14 @@ internal sealed partial class TimeParser(TableFormat format)
     {
         if (zone is "")
         {
-            var rules = format.TimeZone
+            var rules = Zone
                 ?? throw new FormatException("has no time zone. Give --time-zone, such as UTC or Europe/Berlin.");
-            if (rules.IsInvalidTime(local) || rules.IsAmbiguousTime(local))
+            form.NoteOption($"the zone {format.TimeZone}");
+            if (rules.MapLocal(LocalDateTime.FromDateTime(local)) is not { Count: 1 } mapping)
                 throw new FormatException(
-                    $"falls into a change of the clocks in {rules.Id}. Add its offset, such as +01:00."
+                    $"falls into a change of the clocks in {format.TimeZone}. Add its offset, such as +01:00."
                 );
-            var offset = rules.GetUtcOffset(local);
+            var offset = mapping.EarlyInterval.WallOffset.ToTimeSpan();
             zone = string.Create(CultureInfo.InvariantCulture, $"{(offset < TimeSpan.Zero ? '-' : '+')}{offset:hhmm}");
         }
 

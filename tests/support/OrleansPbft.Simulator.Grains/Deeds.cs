@@ -18,6 +18,8 @@ public interface ITill : IReplicatedGrain, IGrainWithIntegerKey
 {
     Task Add(int amount, string note = "none");
 
+    Task AddAll(List<TillEntry> entries, string note = "none");
+
     Task SetClosed(bool isClosed);
 
     [ReadOnly]
@@ -36,6 +38,8 @@ public enum DeedRights
     Sell = 1,
     Split = 2,
 }
+
+public sealed record TillEntry(int Amount, string? Text = null);
 
 public sealed record DeedPlace([property: Id(0)] string? Town, [property: Id(1)] int? Floor);
 
@@ -93,6 +97,12 @@ public sealed class Till : ReplicatedGrain, ITill
         _amounts.Add(amount);
         _note = note == _note ? _note : note;
         return Task.CompletedTask;
+    }
+
+    public async Task AddAll(List<TillEntry> entries, string note = "none")
+    {
+        foreach (var entry in entries)
+            await Add(entry.Amount, note);
     }
 
     public Task SetClosed(bool isClosed)

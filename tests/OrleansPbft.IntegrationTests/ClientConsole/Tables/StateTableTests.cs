@@ -33,7 +33,7 @@ public sealed class StateTableTests
 
     private static readonly string[] Pieces =
     [
-        .. "= + - @ ＝ ' \" , ; | \\N NULL 1,500 1.500 03/04/2026 é 😀 \uFEFF \uFFFD $row key x".Split(' '),
+        .. "_x0041_ = + - @ ＝ ' \" , ; | \\N NULL 1,500 1.500 03/04/2026 é 😀 \uFEFF \uFFFD $row key x".Split(' '),
         .. " \t\r\n\u00A0".Select(static sign => $"{sign}"),
         "\r\n",
     ];
@@ -115,6 +115,7 @@ public sealed class StateTableTests
     [InlineData(1, ',')]
     [InlineData(2, ',')]
     [InlineData(3, ';')]
+    [InlineData(4, TableWriter.Workbook)]
     public async Task A_written_table_loads_to_the_same_values(int seed, char separator)
     {
         using TableRig source = new(),
@@ -137,16 +138,42 @@ public sealed class StateTableTests
                 static row => JsonElement.Parse(StoredForm.ToJson(row.Value))
             );
 
-        var text = WriteStates(schema, separator, states);
+        var path = target.PathOf("table");
+        await using (var file = File.Create(path))
+        {
+            using var writer = TableWriter.ToStream(file, separator);
+            StateTable table = new(schema, writer);
+            states.ForEach(one => table.Write(one.Key, one.State));
+            writer.Complete();
+        }
+
         var output = await target.RunAsync(
-            TableRig.OfDeeds(target.Write(text)) with
+            TableRig.OfDeeds(path) with
             {
-                Format = new("key") { RemovesApostrophes = true, HasDecimalComma = separator == ';' ? true : null },
+                Format = new("key")
+                {
+                    RemovesApostrophes = true,
+                    HasDecimalComma = separator == ';' ? true : null,
+                    TimeZone = TableFormat.KeepZone,
+                    KeepsSuspect = true,
+                    NullWord = separator == TableWriter.Workbook ? "" : null,
+                },
             }
         );
 
         Assert.StartsWith("200 rows: 200 loaded.", output.Text, StringComparison.Ordinal);
-        Assert.Equal(states.Select(Print), (await ReadStatesAsync(target)).Select(Print));
+        var loaded = await ReadStatesAsync(target);
+        if (separator == TableWriter.Workbook)
+        {
+            // A workbook's number keeps its value, but not the zeros that end a decimal.
+            Assert.Equal(states, loaded, static (one, other) =>
+                one.Key == other.Key && JsonElement.DeepEquals(one.State, other.State)
+            );
+            return;
+        }
+
+        var text = WriteStates(schema, separator, states);
+        Assert.Equal(states.Select(Print), loaded.Select(Print));
         Assert.Equal(text, WriteStates(schema, separator, states.Select(one => (one.Key, stored[$"Deed/{one.Key}"]))));
         Assert.All(["'", "\"\"", "\"NULL\""], cell =>
             Assert.Contains($"{separator}{cell}{separator}", text, StringComparison.Ordinal)

@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using System.Text;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Serialization.Configuration;
+using OrleansPbft.ClientConsole.Tables;
 using OrleansPbft.ClientConsole.Tests.Support;
 using OrleansPbft.Server.Tests.Support;
 using OrleansPbft.Simulator.Grains;
@@ -79,6 +80,11 @@ public sealed class TableCommandTests(TableCommandTests.Cluster cluster) : IClas
         Assert.StartsWith("a,Zoë,1.50,2026-01-01,Wind,'=1,,,1,", lines[1], StringComparison.Ordinal);
         Assert.Contains(note, lines[3], StringComparison.Ordinal);
         Assert.Equal(listed, found);
+        Assert.Contains(
+            "that a cell holds",
+            (await cluster.RunAsync("grains", "keys", "Deed", "--state", "--all", "--xlsx")).Errors,
+            StringComparison.Ordinal
+        );
         Assert.Equal(("key\r\na\r\nb\r\n", "  There are more: --after b\n"), (keys.Output[3..], keys.Errors));
         Assert.Empty(JsonFields.Problems("grains keys", page.Json));
         Assert.Equal("a\nb\nc\n", (await cluster.RunAsync("grains", "keys", "Deed", "--all", "--limit", "2")).Output);
@@ -149,7 +155,41 @@ public sealed class TableCommandTests(TableCommandTests.Cluster cluster) : IClas
         }
     }
 
+    [Fact]
+    public async Task A_workbook_loads_in_batches()
+    {
+        var file = cluster.PathOf("batches.xlsx");
+        WorkbookTests.Save(
+            file,
+            [
+                [new("till"), new("amount")],
+                .. Enumerable
+                    .Range(0, 250)
+                    .Select(static row => (Cell[])[new("60"), new($"{row}", Kind: CellKind.Number)]),
+            ]
+        );
+
+        var run = await cluster.RunAsync(
+            "grains",
+            "load",
+            "Till",
+            "AddAll",
+            file,
+            "--key-column",
+            "till",
+            "--batch",
+            "100",
+            "--sheet",
+            "table"
+        );
+
+        Assert.StartsWith("250 rows: 250 loaded.", run.Output, StringComparison.Ordinal);
+        Assert.Equal(Enumerable.Range(0, 250), await AmountsOfAsync(60));
+    }
+
     [Theory]
+    [InlineData("Till AddAll --batch 0", "at least 1")]
+    [InlineData("Till Add --booleans ja", "--booleans needs")]
     [InlineData("Till Amounts", "read-only")]
     [InlineData("Till Ad", "Did you mean 'Add'?")]
     [InlineData("Till Add --date-format dd/mm/yyyy", "--date-format needs")]

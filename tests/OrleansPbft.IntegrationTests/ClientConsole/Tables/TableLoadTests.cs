@@ -21,7 +21,8 @@ public sealed class TableLoadTests : IDisposable
         var second = await _rig.RunAsync(load);
 
         Assert.Equal((ExitCode.Done, "4 rows: 4 loaded."), SummaryOf(first));
-        Assert.Equal((ExitCode.Done, "4 rows: 0 loaded, 4 loaded earlier."), SummaryOf(second));
+        Assert.Equal((ExitCode.Done, "4 rows: 0 loaded, 4 unchecked."), SummaryOf(second));
+        Assert.Contains("their call ids have expired", second.Text, StringComparison.Ordinal);
         Assert.Equal([5, 5, 6], await _rig.AmountsOf(1));
         Assert.Empty(JsonFields.Problems("grains load", JsonSerializer.SerializeToElement(first.Json)));
     }
@@ -35,7 +36,7 @@ public sealed class TableLoadTests : IDisposable
 
         Assert.Equal((ExitCode.Failure, "4 rows: 2 loaded, 1 rejected, 1 waiting."), SummaryOf(first));
         Assert.Matches(
-            """^till;amount;note;\$row;\$reason\r\n1;-2;'=A1;load-\w+/0+2;'-2 is negative.\r\n1;4;"";load-\w+/0+4;Not sent.*\r\n$""",
+            """^till;amount;note;\$row;\$reason\r\n1;-2;'=A1;load-\w+/0+2#\w+;'-2 is negative.\r\n1;4;"";load-\w+/0+4#\w+;Not sent.*\r\n$""",
             await File.ReadAllTextAsync(Rejected, TestContext.Current.CancellationToken)
         );
 
@@ -87,7 +88,7 @@ public sealed class TableLoadTests : IDisposable
         string problem
     )
     {
-        TableFormat format = new("till") { HasDecimalComma = true, TimeZone = TimeZoneInfo.Utc };
+        TableFormat format = new("till") { HasDecimalComma = true, TimeZone = "UTC" };
         await _rig.RunAsync(Tills("1,-1500") with { Format = format });
         var corrected = Correct(static text => text.Replace("1,-1500", "1,1500", StringComparison.Ordinal));
         TableFormat other = new("till") { HasDecimalComma = hasComma, RemovesApostrophes = removes };
@@ -165,10 +166,7 @@ public sealed class TableLoadTests : IDisposable
         var late = await _rig.RunAsync(load);
         var listed = await _rig.RunAsync(Correct(static text => text));
 
-        Assert.Equal(
-            (ExitCode.NoQuorum, "3 rows: 0 loaded, 1 loaded earlier, 1 waiting, 1 in doubt."),
-            SummaryOf(late)
-        );
+        Assert.Equal((ExitCode.NoQuorum, "3 rows: 0 loaded, 1 unchecked, 1 waiting, 1 in doubt."), SummaryOf(late));
         Assert.Contains("Line 3, key 1: In doubt", late.Text, StringComparison.Ordinal);
         Assert.Equal((ExitCode.NoQuorum, "2 rows: 0 loaded, 1 waiting, 1 in doubt."), SummaryOf(listed));
         await Assert.ThrowsAsync<UsageException>(() => _rig.RunAsync(load with { ResendsInDoubt = true }));
@@ -215,12 +213,157 @@ public sealed class TableLoadTests : IDisposable
     }
 
     [Fact]
-    public async Task A_load_says_that_it_has_skipped_a_title()
+    public async Task A_load_names_each_line_that_it_has_skipped()
     {
-        var output = await _rig.RunAsync(TableRig.OfTills(_rig.Write("2026,\nSaved by,Ada\ntill,amount\n1,1\n")));
+        var load = TableRig.OfTills(_rig.Write("2026,\nSaved by,Ada\ntill,amount\n1,1\n\n,\n1,2\n\nTotal,3\n"));
 
-        Assert.Equal((ExitCode.Done, "1 row: 1 loaded."), SummaryOf(output));
-        Assert.Contains("above the header in line 3 was skipped", output.Text, StringComparison.Ordinal);
+        var output = await _rig.RunAsync(load with { Format = new("till") { SkippedLines = [2, 9] } });
+
+        Assert.Equal((ExitCode.Done, "2 rows: 2 loaded."), SummaryOf(output));
+        Assert.Contains("Skipped lines (title): 1.", output.Text, StringComparison.Ordinal);
+        Assert.Equal(
+            """[{"reason":"title","lines":"1"},{"reason":"--skip-line","lines":"2, 9"},{"reason":"empty","lines":"5-6, 8"}]""",
+            output.Json["skipped"]!.ToJsonString()
+        );
+        Assert.Empty(JsonFields.Problems("grains load", JsonSerializer.SerializeToElement(output.Json)));
+    }
+
+    [Fact]
+    public async Task Rows_that_a_rehearsal_or_a_restore_has_left_out_are_loaded_again()
+    {
+        var load = Tills("1,1", "1,2", "1,3");
+        await CrashAsync(load, atCall: 2, hasArrived: false);
+        var backup = _rig.Tester.Export();
+        await _rig.RunAsync(load);
+        _rig.Tester.Import(backup);
+
+        var again = await _rig.RunAsync(load);
+
+        Assert.Equal((ExitCode.Done, "3 rows: 2 loaded, 1 loaded earlier."), SummaryOf(again));
+        Assert.Contains("lacked 2 of the calls", again.Text, StringComparison.Ordinal);
+        Assert.Equal([1, 2, 3], await _rig.AmountsOf(1));
+    }
+
+    [Fact]
+    public async Task A_row_that_has_failed_in_a_copy_does_not_run_again_in_the_original()
+    {
+        var load = Tills("1,1");
+        await _rig.RunAsync(load);
+        var original = _rig.Tester;
+        _rig.Tester = new(typeof(Till));
+        await SetClosedAsync(true);
+        Assert.Equal((ExitCode.Failure, "1 row: 0 loaded, 1 rejected."), SummaryOf(await _rig.RunAsync(load)));
+        _rig.Tester = original;
+
+        Assert.Equal((ExitCode.Done, "1 row: 0 loaded, 1 loaded earlier."), SummaryOf(await _rig.RunAsync(load)));
+        Assert.Equal([1], await _rig.AmountsOf(1));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_load_continues_in_another_cluster_that_knows_its_calls_or_is_vouched_for(bool knowsCalls)
+    {
+        var load = Tills("1,1", "1,2", "1,3");
+        await CrashAsync(load, atCall: 2, hasArrived: true);
+        if (!knowsCalls)
+        {
+            _rig.Tester = new(typeof(Till));
+            Assert.Contains("--recovered", await _rig.RefusalOfAsync(load, new(7)), StringComparison.Ordinal);
+        }
+
+        var output = await _rig.RunAsync(load with { IsRecovered = !knowsCalls }, new(7));
+
+        Assert.Equal(knowsCalls ? 1 : 3, (long)output.Json["loaded"]!);
+        Assert.Equal([1, 2, 3], await _rig.AmountsOf(1));
+    }
+
+    [Fact]
+    public void The_options_that_a_file_of_the_first_release_needs_keep_its_fingerprint()
+    {
+        TableFormat format = new("Id")
+        {
+            HasDecimalComma = false,
+            DateFormats = ["d/M/yyyy", "M/d/yyyy"],
+            TimeZone = TableFormat.KeepZone,
+            IsHex = false,
+            HasQuotedNulls = false,
+            Escapes = Escapes.Quotes,
+            KeepsSuspect = true,
+            SkippedLines = [1],
+        };
+
+        Assert.Contains("ID\n\n\n\n\n\n", format.WithEarlierFormats().Select(static one => one.Fingerprint));
+        Assert.DoesNotContain(
+            "ID\n\n\n\n\n\n",
+            (format with { IsHex = true }).WithEarlierFormats().Select(static one => one.Fingerprint)
+        );
+    }
+
+    [Fact]
+    public async Task Rejected_rows_are_protected_from_a_spreadsheet_and_a_changed_key_is_noticed()
+    {
+        await _rig.RunAsync(TableRig.OfTills(_rig.Write("till,amount,note\n4006381333931,-1,007\n")));
+        var changed = Correct(static text =>
+            text.Replace("'4006381333931,-1,'007", "4006380000000,1,'007", StringComparison.Ordinal)
+        );
+
+        Assert.Contains(
+            "is not the key that was rejected",
+            await _rig.RefusalOfAsync(changed),
+            StringComparison.Ordinal
+        );
+    }
+
+    [Fact]
+    public async Task A_batch_has_consecutive_rows_of_one_key_and_is_rejected_and_corrected_whole()
+    {
+        var path = _rig.Write("till,amount,note\n1,1,a\n1,2,a\n1,3,a\n1,-4,a\n1,5,b\n2,6,b\n");
+        TableLoad load = new("Till", "AddAll", path, new("till") { Batch = 2 });
+
+        Assert.Equal(
+            (ExitCode.Failure, "6 rows: 3 loaded, 2 rejected, 1 waiting."),
+            SummaryOf(await _rig.RunAsync(load))
+        );
+        Assert.Contains(
+            "one batch with line 2",
+            await _rig.RefusalOfAsync(Edit("2,4,a", keepsDigest: false)),
+            StringComparison.Ordinal
+        );
+        Assert.Equal((ExitCode.Done, "3 rows: 3 loaded."), SummaryOf(await _rig.RunAsync(Edit("1,4,a"))));
+        Assert.Equal((ExitCode.Done, "6 rows: 0 loaded, 6 loaded earlier."), SummaryOf(await _rig.RunAsync(load)));
+        Assert.Equal([1, 2, 3, 4, 5], await _rig.AmountsOf(1));
+
+        TableLoad Edit(string row, bool keepsDigest = true) =>
+            load with
+            {
+                File = Correct(text =>
+                    text.Replace("1,-4,a", row, StringComparison.Ordinal)
+                        .Replace(keepsDigest ? "$none" : $"#{RowOrigin.DigestOf("1")}", "", StringComparison.Ordinal)
+                ).File,
+                Format = load.Format with { RemovesApostrophes = true },
+            };
+    }
+
+    [Fact]
+    public async Task Batches_fit_their_requests_and_run_once_after_a_crash()
+    {
+        var rows = Enumerable.Range(0, 7).Select(static row => $"1,{row},{new string('x', 100_000)}\n");
+        TableLoad load = new(
+            "Till",
+            "AddAll",
+            _rig.Write($"till,amount,text\n{string.Concat(rows)}"),
+            new("till") { Batch = 500 }
+        );
+        await CrashAsync(load, atCall: 2, hasArrived: true);
+
+        Assert.Contains(
+            "other options",
+            await _rig.RefusalOfAsync(load with { Format = new("till") { Batch = 1 } }),
+            StringComparison.Ordinal
+        );
+        Assert.Equal((ExitCode.Done, "7 rows: 3 loaded, 4 loaded earlier."), SummaryOf(await _rig.RunAsync(load)));
+        Assert.Equal(Enumerable.Range(0, 7), await _rig.AmountsOf(1));
     }
 
     [Theory]
@@ -280,7 +423,7 @@ public sealed class TableLoadTests : IDisposable
         _rig.Tester.Time += TimeSpan.FromDays(9);
 
         Assert.Equal("stopped", (string?)stopped.Json["error"]!["code"]);
-        Assert.Equal((ExitCode.Done, "3 rows: 2 loaded, 1 loaded earlier."), SummaryOf(await _rig.RunAsync(load)));
+        Assert.Equal((ExitCode.Done, "3 rows: 2 loaded, 1 unchecked."), SummaryOf(await _rig.RunAsync(load)));
     }
 
     [Fact]
@@ -313,7 +456,6 @@ public sealed class TableLoadTests : IDisposable
     [Theory]
     [InlineData("file", "has changed")]
     [InlineData("key", "with the key")]
-    [InlineData("cluster", "into the cluster")]
     [InlineData("options", "other options")]
     public async Task A_load_continues_only_with_what_it_began(string change, string problem)
     {
@@ -326,9 +468,7 @@ public sealed class TableLoadTests : IDisposable
         if (change is "options")
             load = load with { Format = load.Format with { HasDecimalComma = true } };
 
-        var refusal = await Assert.ThrowsAsync<TableException>(() =>
-            _rig.RunAsync(load, change is "cluster" ? new(7) : default)
-        );
+        var refusal = await Assert.ThrowsAsync<TableException>(() => _rig.RunAsync(load));
 
         Assert.Contains(problem, refusal.Message, StringComparison.Ordinal);
         Assert.Contains("1 are loaded and 1 in doubt", refusal.Message, StringComparison.Ordinal);

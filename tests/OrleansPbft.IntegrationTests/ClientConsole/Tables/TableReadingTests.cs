@@ -17,6 +17,7 @@ public sealed class TableReadingTests : IDisposable
     [InlineData("sep=;\r\nValid Until;PRICE;Owner;Key\r\n31.12.2026;1.234,5;Zoë;a")]
     [InlineData("Deeds, as of \"today\n\nkey\towner\tprice\tvalid_until\n\t\t\t\na\tZoë\t1 234,5\t31 Dec 2026\n\n")]
     [InlineData($"Key,,,,\r{Header},\ra,Zoë,+1234.5,2026-12-31 00:00:00,\r,,,,\r")]
+    [InlineData("key,owner,price,\"Valid\r\nUntil\"\na,Zoë,1234.5,2026-12-31,\n")]
     [InlineData("key, owner, price, validUntil\na, Zoë, 1234.5, 2026/12/31\n")]
     public async Task Each_way_of_saving_a_table_gives_the_same_call(string text)
     {
@@ -47,6 +48,18 @@ public sealed class TableReadingTests : IDisposable
     [InlineData("earlier", "a;b", "is not JSON")]
     [InlineData("note", "NULL", "--null")]
     [InlineData("note", "'=1", "--apostrophes")]
+    [InlineData("price", "1.500", "may mean 1.500 or 1500. Give --decimal")]
+    [InlineData("price", "12%", "--percent")]
+    [InlineData("price", "$5", "--currency '$'")]
+    [InlineData("isGreen", "WAHR", "--booleans")]
+    [InlineData("seal", "00ff", "--bytes")]
+    [InlineData("opens", "24:00", "the hour 24")]
+    [InlineData("validUntil", "2026-12-31 24:00", "the hour 24")]
+    [InlineData("note", "#N/A", "--keep-suspect")]
+    [InlineData("key", "4.00638E+12", "--keep-suspect")]
+    [InlineData("key", "1001.0", "--keep-suspect")]
+    [InlineData("key", "a\u200B", "invisible")]
+    [InlineData("key", "Total", "--skip-line")]
     [InlineData("key", "", "is no key")]
     [InlineData("key", "a ", "a space")]
     public async Task A_faulty_or_ambiguous_cell_is_named_and_nothing_is_sent(string column, string cell, string advice)
@@ -74,7 +87,15 @@ public sealed class TableReadingTests : IDisposable
     [InlineData("id,amount\n1,1\n", "--key-column")]
     [InlineData("", "has no header")]
     [InlineData("till,amount,note\n1,1,\0\n", "is not UTF-8")]
-    [InlineData("PK\x03\x04", "is a workbook")]
+    [InlineData("PK\x03\x04", "cannot be read as an .xlsx workbook")]
+    [InlineData("till,amount,note\n1,1,500,\n2,20,\n", "Line 2 has 4 cells, but the header has 3")]
+    [InlineData("till,amount,note,\n1,1,500,,\n2,20,,\n", "Line 2 has 5 cells")]
+    [InlineData("till,amount\n1,1\n\uFEFFAmount,Till\n", "Line 3 repeats the header")]
+    [InlineData("till,amount\n1,1\ntill,amount,note\n2,2,a\n", "Line 1 looks like a second header")]
+    [InlineData("1,03/04/2026\ntill,amount\n1,1\n", "--skip-line 1")]
+    [InlineData("till\tamount\tnote\n1\t1\t\\N\n", "--escapes backslashes")]
+    [InlineData("till\tamount\tnote\n1\t1\tC:\\\\temp\n", "FORMAT csv")]
+    [InlineData("till\tamount\tnote\n1\t1\t12\" pipe\n", "--escapes none")]
     public async Task A_malformed_table_is_refused_before_its_first_row_runs(string text, string problem)
     {
         var failure = await Record.ExceptionAsync(() => _rig.RunAsync(TableRig.OfTills(_rig.Write(text))));
@@ -91,7 +112,7 @@ public sealed class TableReadingTests : IDisposable
         Assert.Contains("--first-year", Assert.Throws<FormatException>(() => Parse(firstYear: null)).Message);
 
         static string Parse(int? firstYear) =>
-            new TimeParser(new("key") { DateFormats = ["d/M/yy"], FirstYear = firstYear }).Parse(
+            new TimeParser(new("key") { DateFormats = ["d/M/yy"], FirstYear = firstYear }, new(new(true))).Parse(
                 "03/04/55",
                 "dateonly"
             );
@@ -101,14 +122,15 @@ public sealed class TableReadingTests : IDisposable
     public void A_pattern_decides_also_a_date_that_looks_like_ISO_8601() =>
         Assert.Equal(
             "2026-03-04",
-            new TimeParser(new("key") { DateFormats = ["yyyy-d-M"] }).Parse("2026-04-03", "dateonly")
+            new TimeParser(new("key") { DateFormats = ["yyyy-d-M"] }, new(new(true))).Parse("2026-04-03", "dateonly")
         );
 
     [Fact]
     public void Several_patterns_read_mixed_dates_unless_two_disagree()
     {
         var parser = new TimeParser(
-            new("key") { DateFormats = ["d.M.yy", "d.M.yyyy", "d/M/yyyy", "M/d/yyyy"], FirstYear = 1950 }
+            new("key") { DateFormats = ["d.M.yy", "d.M.yyyy", "d/M/yyyy", "M/d/yyyy"], FirstYear = 1950 },
+            new(new(true))
         );
 
         Assert.All(["11.10.25", "11.10.2025", "2025-10-11"], text =>
@@ -132,7 +154,7 @@ public sealed class TableReadingTests : IDisposable
             HasDecimalComma = true,
             DateFormats = ["d/M/yy"],
             FirstYear = 1950,
-            TimeZone = TimeZoneInfo.CreateCustomTimeZone("East", TimeSpan.FromHours(5.5), null, null),
+            TimeZone = "India Standard Time",
             RemovesApostrophes = false,
             NullWord = "NULL",
             IgnoredColumns = ["Remark"],
@@ -148,17 +170,6 @@ public sealed class TableReadingTests : IDisposable
         Assert.Equal("2026-04-03T13:30:00.0000000+05:30", terms.Signed?.ToString("O", CultureInfo.InvariantCulture));
         Assert.Equal("2025-12-31T23:30:00.0000000Z", terms.Seen?.ToString("O", CultureInfo.InvariantCulture));
     }
-
-    [Theory]
-    [InlineData($"{Header}\na,x,1.500,2026-01-01\nb,x,\"2,5\",2026-01-01")]
-    [InlineData($"{Header}\nb,x,\"2,5\",2026-01-01\na,x,1.500,2026-01-01")]
-    [InlineData("key;owner;price;validUntil\na;x;1.500;2026-01-01")]
-    public async Task A_point_before_three_digits_is_ambiguous_where_decimal_commas_are_likely(string text) =>
-        Assert.Contains(
-            "--decimal",
-            (await Assert.ThrowsAsync<TableException>(() => _rig.RunAsync(TableRig.OfDeeds(_rig.Write(text))))).Message,
-            StringComparison.Ordinal
-        );
 
     [Fact]
     public async Task An_empty_cell_is_null_or_else_the_default_or_else_empty_text()
@@ -193,6 +204,14 @@ public sealed class TableReadingTests : IDisposable
 
         Assert.StartsWith("Line 2 needs a request of about", refusal.Message, StringComparison.Ordinal);
     }
+
+    [Fact]
+    public async Task A_line_of_many_cells_is_refused_before_they_are_built() =>
+        Assert.Contains(
+            "Line 2 of",
+            await _rig.RefusalOfAsync(TableRig.OfTills(_rig.Write($"till,amount\n1{new string(',', 1 << 20)}\n"))),
+            StringComparison.Ordinal
+        );
 
     [Fact]
     public async Task A_dry_run_sends_nothing_and_leaves_no_file()

@@ -12,7 +12,7 @@ internal sealed class TableRig : TimeProvider, IFakeClient, IDisposable
 {
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("orleanspbft-tables-");
 
-    public ReplicatedGrainTester Tester { get; } = new(typeof(Deed), typeof(Till));
+    public ReplicatedGrainTester Tester { get; set; } = new(typeof(Deed), typeof(Till));
 
     /// <summary>Gets each write, and the function that executes it.</summary>
     public Func<GrainCall, Func<Task<BundleAnswer>>, Task<BundleAnswer>> OnCall { get; set; } =
@@ -44,6 +44,14 @@ internal sealed class TableRig : TimeProvider, IFakeClient, IDisposable
             new(TextReader.Null, TextWriter.Null, TextWriter.Null) { Time = this },
             Stop.Token
         );
+
+    /// <summary>Returns what the console prints for a load that it refuses.</summary>
+    public async Task<string> RefusalOfAsync(TableLoad load, ClusterId cluster = default)
+    {
+        var failure = await Assert.ThrowsAnyAsync<Exception>(() => RunAsync(load, cluster));
+        return Failures.Describe(failure)?.Text
+            ?? throw new InvalidOperationException("The console would crash.", failure);
+    }
 
     public Task<List<int>> AmountsOf(long till) => Tester.GetGrain<ITill>(till).Amounts();
 
