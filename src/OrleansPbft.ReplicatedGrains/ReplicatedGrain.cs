@@ -313,6 +313,21 @@ public abstract class ReplicatedGrain : IGrainBase, IGrainInstance
         EventFeature.Publish(Activation.UseCall(), @event);
     }
 
+    /// <summary>
+    /// Lets a private grain publish a value to the whole cluster, as a <see cref="Disclosure"/>. That happens when the
+    /// circle has confirmed the call, and only then.
+    /// </summary>
+    /// <param name="value">The value, of up to 2 KiB as JSON. One transaction can disclose eight values.</param>
+    /// <exception cref="OperationRejectedException">
+    /// The grain is not private, the call is read-only, or a limit is exceeded.
+    /// </exception>
+    /// <exception cref="ArgumentNullException"><paramref name="value"/> is null.</exception>
+    protected void Disclose(object value)
+    {
+        ArgumentNullException.ThrowIfNull(value);
+        DisclosedValue.Add(Activation.UseCall(), value);
+    }
+
     /// <summary>Lists the keys of the grains of a type that exist, in the order of their UTF-8 bytes.</summary>
     /// <param name="after"><see cref="KeyPage.Next"/> of the previous page; null for the first page.</param>
     /// <param name="limit">The maximum number of keys, from 1 to 1,000.</param>

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using System.Text;
 using System.Text.Json;
 
 namespace OrleansPbft.Client;
@@ -123,7 +124,9 @@ internal sealed class GrainClient(IPbftClient client)
         );
         var result = outcome.Results[0];
         if (result.Status is ExecutionStatus.NotAgreed or ExecutionStatus.NotFinished)
-            throw PbftOperationException.WithoutOutcome(result.Status, GrainCall.NameIn(call.Encode()) ?? call.Call);
+            throw result.Data.IsEmpty // only a circle gives a reason
+                ? PbftOperationException.WithoutOutcome(result.Status, GrainCall.NameIn(call.Encode()) ?? call.Call)
+                : new(result.Status, Encoding.UTF8.GetString(result.Data.Span));
         try
         {
             return new(ValueOf(result), outcome.View, outcome.Sequence, outcome.Replicas, outcome.Path);

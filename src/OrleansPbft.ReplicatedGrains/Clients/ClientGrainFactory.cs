@@ -24,7 +24,10 @@ internal sealed class ClientGrainFactory(IPbftClient client) : RemoteGrainFactor
     protected override TimeProvider Time => client.Signer.Time;
 
     protected override string? NewCallId(GrainMethod method) =>
-        client.Signer is SigningClient && !method.IsReadOnly ? SigningClient.NewCallId() : null;
+        (client.Signer is SigningClient || (ReachesPrivateGrains && client.Signer is not IFailureSource))
+        && !method.IsReadOnly
+            ? SigningClient.NewCallId()
+            : null;
 
     public override TObserver CreateObjectReference<TObserver>(IGrainObserver obj) =>
         Observers.Add<TObserver>(obj, Reader);

@@ -194,6 +194,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IValueContext, IDispo
         get
         {
             EnvironmentReads++;
+            Call?.NeedsOrder = _operation is null;
             return _operation
                 ?? throw Budget.Abort("The read needs an agreed time or random values, so it must be ordered.");
         }

@@ -45,6 +45,9 @@ internal sealed class RunningCall(IRunnerContext runner, GrainOperation? ordered
     /// </summary>
     public string[]? Awaited { get; set; }
 
+    /// <summary>True if a read has failed only because it is not ordered.</summary>
+    public bool NeedsOrder { get; set; }
+
     public long Steps { get; set; } = GrainPrices.StepsPerOperation + (GrainPrices.StepsPerOperationByte * bytes);
 
     /// <summary>The steps with the accesses to rows. These never fail the call, and only delay later calls.</summary>

@@ -26,6 +26,9 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
     /// <summary>Is told when a poll begins.</summary>
     public WorkClock? Clock { get; init; }
 
+    /// <summary>The <see cref="RunningCall.NeedsOrder"/> of the last <see cref="Query"/>.</summary>
+    public bool LastReadNeedsOrder { get; private set; }
+
     public GrainClasses Classes => classes;
 
     public ProtocolOptions Options => options;
@@ -91,7 +94,8 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         try
         {
             var query = GrainCall.Decode(operation);
-            if (!IsReadOnly(query))
+            call.NeedsOrder = !IsReadOnly(query);
+            if (call.NeedsOrder)
                 throw new OperationRejectedException("The call is not read-only.");
             if (query.Id is not null)
                 throw new OperationRejectedException(UnsignedCallGuard.OnlyForWrites);
@@ -109,6 +113,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         }
 
         State.RollbackTo(call.Start); // OnActivateAsync may have written, even in a read
+        LastReadNeedsOrder = call.NeedsOrder;
         return new(result, call.Work, call.Awaited);
     }
 

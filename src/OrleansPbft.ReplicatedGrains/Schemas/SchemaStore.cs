@@ -255,6 +255,7 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
 
     private void Write(GrainClass grain, SchemaUpdate update, RunningCall call)
     {
+        call.NeedsOrder = call.Ordered is null;
         if (call.Ordered is null)
             throw new OperationRejectedException("The first read after an upgrade must be ordered.");
         state.PutBytes(grain.SchemaKey, update.After);

@@ -33,6 +33,13 @@ internal readonly struct SigningInput
     /// <summary>A client has sealed the envelope with this digest.</summary>
     public static SigningInput Seal(Digest envelope) => Of("seal", envelope.ToHex());
 
+    /// <summary>A party of a circle has drafted the charter with this fingerprint.</summary>
+    public static SigningInput Charter(Digest charter) => Of("charter", charter.ToHex());
+
+    /// <summary>A participant of a circle lets one client carry a message to the cluster.</summary>
+    public static SigningInput Circle(string kind, Digest charter, ClientId carrier, Digest message) =>
+        Of("circle", kind, charter.ToHex(), $"{carrier}", message.ToHex());
+
     /// <summary>
     /// The statement with which an administrator proposes and approves changes. It is valid only until the
     /// configuration changes.

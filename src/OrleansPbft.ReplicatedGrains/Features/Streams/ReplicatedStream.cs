@@ -38,6 +38,10 @@ internal sealed class ReplicatedStream<T>(StreamPath path) : AsyncStream<T>(path
     public override Task OnNextAsync(T item, StreamSequenceToken? token = null)
     {
         var grain = GrainTransaction.Running;
+        if (Path.Namespace == Disclosure.Stream && grain.Class.Type.FullName != "OrleansPbft.Circles.CircleGrain")
+            throw new OperationRejectedException(
+                $"Only circles publish to '{Disclosure.Stream}'. Use another namespace."
+            );
         var (transaction, type) = (grain.Transaction, TypeNames.DescribeByAlias(typeof(T)));
         var codec = grain.Class.Codecs.Of<T>();
         var data = ValueWriter.ToPayload(codec, item, "The item");

@@ -1,0 +1,53 @@
+using System.Collections.Immutable;
+
+namespace OrleansPbft.Circles;
+
+/// <summary>One participant under one charter, with its secrets.</summary>
+/// <param name="Own">Seals its calls, and opens their results.</param>
+/// <param name="Cipher">Null for a guest.</param>
+/// <param name="PreviousCipher">That of the previous charter, with which a party reads the rows that it renews.</param>
+internal sealed record Seat(
+    Charter Charter,
+    string Name,
+    CircleKeys Keys,
+    CallCipher Own,
+    CircleCipher? Cipher = null,
+    CircleCipher? PreviousCipher = null
+);
+
+/// <summary>The charters and keys that a participant's operator has accepted. None ever comes from the cluster. Immutable.</summary>
+internal sealed record Keyring(
+    ImmutableList<Charter> Charters,
+    ImmutableList<CircleKeys> Keys,
+    ImmutableList<Seat> Seats
+)
+{
+    /// <exception cref="ArgumentException">The charter does not have these keys.</exception>
+    public static Keyring Of(Charter charter, CircleKeys keys) =>
+        new(
+            [charter],
+            [keys],
+            [
+                charter.Open(keys)
+                    ?? throw new ArgumentException(
+                        "The charter does not have these keys. Check that it has your card."
+                    ),
+            ]
+        );
+
+    /// <exception cref="ArgumentException">The charter is of another circle.</exception>
+    public Keyring With(Charter charter, CircleKeys? keys)
+    {
+        if (charter.Circle != Charters[0].Circle)
+            throw new ArgumentException(
+                $"The charter is of the circle {charter.Circle}, and not of {Charters[0].Circle}."
+            );
+        var (charters, all) = (Charters.Add(charter), keys is null ? Keys : Keys.Add(keys));
+        return new(charters, all, [.. charters.SelectMany(one => all.Select(one.Open)).OfType<Seat>()]);
+    }
+
+    public Seat? SeatIn(Terms? terms) => Seats.FindLast(seat => seat.Charter.Terms.Digest == terms?.Digest);
+
+    /// <summary>Of several drafts of a renewal, the one that was accepted last.</summary>
+    public Charter? SuccessorOf(Terms terms) => Charters.FindLast(one => one.Terms.Previous == terms.Digest);
+}

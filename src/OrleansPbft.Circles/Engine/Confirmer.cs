@@ -1,0 +1,116 @@
+using System.Collections.Immutable;
+using System.Reflection;
+
+namespace OrleansPbft.Circles;
+
+/// <summary>The charter that a party wants next, or the current one if it wants none, with the keys that say so.</summary>
+internal sealed record Wish(Terms Current, Terms Next, ImmutableList<CircleKeys> Keys);
+
+/// <summary>Sends a host's votes, parts and approvals.</summary>
+/// <remarks>It remembers nothing that it has sent. Each round sends what the newest view lacks, so a lost message needs no other care.</remarks>
+internal sealed class Confirmer(CircleChannel channel, TimeProvider time)
+{
+    private static readonly string Build = typeof(Confirmer)
+        .Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!
+        .InformationalVersion.Split('+')[0];
+
+    private volatile ImmutableList<TriedEntry> _tried = [];
+    private volatile Wish? _wish;
+
+    public Loop Sending { get; } = new();
+
+    /// <summary>The outcomes that have not settled, in order.</summary>
+    public ImmutableList<TriedEntry> Tried
+    {
+        get => _tried;
+        set
+        {
+            _tried = value;
+            Sending.Wake();
+        }
+    }
+
+    /// <summary>Null while the host has not decided.</summary>
+    public Wish? Wish
+    {
+        get => _wish;
+        set
+        {
+            _wish = value;
+            Sending.Wake();
+        }
+    }
+
+    /// <summary>Returns false if there was nothing to send. One caller at a time.</summary>
+    /// <param name="alter">Lets a test lie.</param>
+    public async Task<bool> SendAsync(Func<Vote, Vote>? alter, CancellationToken cancellationToken)
+    {
+        if (channel.View is not { } view)
+            return false;
+        // They are sent together, so that the replicas order them in one batch or in successive ones.
+        Task[] sent = [.. Approve(view.State, cancellationToken), .. Confirm(view, alter, cancellationToken)];
+        await Task.WhenAll(sent);
+        return sent is not [];
+    }
+
+    private IEnumerable<Task> Confirm(QueueView view, Func<Vote, Vote>? alter, CancellationToken cancellationToken)
+    {
+        var (state, head) = (view.State, view.Head);
+        if (state.Applied < head.LogEnd && Wish is not null)
+        {
+            yield return channel.ApplyAsync(cancellationToken);
+            yield break;
+        }
+
+        // True while the messages so far will settle each entry before the next, if they arrive in order.
+        var isSettling = true;
+        foreach (var tried in Tried.SkipWhile(tried => tried.Slot.Number <= view.Head.Number))
+        {
+            if (view.Find(head.Number + 1) is not { } slot || head.BasisOf(slot) != tried.Basis)
+                yield break;
+            var (outcome, isOldest) = (tried.Outcome, slot.Number == view.Head.Number + 1);
+            Vote vote = new(slot.Number, tried.Basis, outcome.Digest, Build);
+            vote = alter?.Invoke(vote) ?? vote;
+            if (!slot.Ballots.Contains(new(tried.Voter.Name, vote.Basis, vote.Outcome)))
+            {
+                var signed = channel.Sign(tried.Voter.Keys, tried.Voter.Charter.Terms, vote);
+                yield return channel.ConfirmAsync(
+                    signed,
+                    tried.MayTravelWithVote ? outcome[0] : null,
+                    cancellationToken
+                );
+            }
+            else if (isOldest && state.Agreed?.Outcome == outcome.Digest)
+                yield return channel.UploadAsync(outcome[state.Agreed.Parts], cancellationToken);
+            else if (
+                !isOldest
+                && isSettling
+                && tried.MayTravelWithVote
+                && CountVotes(slot, tried) >= state.Voters.Needed
+            )
+                yield return channel.UploadAsync(outcome[0], cancellationToken);
+            else
+                isSettling = false;
+            isSettling &= outcome.Count == 1 && (!isOldest || state.Agreed?.Outcome == outcome.Digest);
+            head = tried.After.Head;
+        }
+
+        static int CountVotes(Slot slot, TriedEntry tried) =>
+            slot.Ballots.Count(one => one.Basis == tried.Basis && one.Outcome == tried.Outcome.Digest);
+    }
+
+    private IEnumerable<Task> Approve(QueueState state, CancellationToken cancellationToken)
+    {
+        if (
+            Wish is not var (current, next, keys)
+            || current.Digest != state.Terms.Digest
+            || state.IsUploading(Instant.Of(time.GetUtcNow()))
+        )
+            return [];
+        return from one in keys
+            let key = one.Signing.PublicKey
+            where current.IsParty(key) || (next.IsParty(key) && state.CountApprovals(next.Digest) > 0)
+            where (state.ApprovalOf(key) ?? current.Digest) != next.Digest
+            select channel.ApproveAsync(channel.Sign(one, current, next), cancellationToken);
+    }
+}
