@@ -1,11 +1,8 @@
-using System.CommandLine;
 using System.CommandLine.Help;
 using System.CommandLine.Invocation;
 using System.CommandLine.Parsing;
-using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Commands;
 using OrleansPbft.ClientConsole.Prompt;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole;
 
@@ -54,7 +51,7 @@ internal sealed class ConsoleProgram
 
         if (settings.Folder is not null)
             PrepareTls();
-        using var telemetry = ConsoleTelemetry.Start(settings.All, io.Errors);
+        using var telemetry = ProcessTelemetry.Start(settings.All, io.Errors, TelemetryResource.Console);
         await using var session = new ConsoleSession(io.Errors);
         // Compiling the definitions of all commands is slow. Only help, errors, completion and the prompt need them.
         var program = new ConsoleProgram(new(session, io), arguments);
@@ -107,7 +104,7 @@ internal sealed class ConsoleProgram
         _options.OfPrompt = parse;
         var prompt = new CommandPrompt(
             _io,
-            _options.TargetOf(parse).Name,
+            _options.CircleOf(parse) ?? _options.TargetOf(parse).Name,
             (words, stop) => InvokeAsync(words, isLine: true, stop),
             problem => RefuseAsync(parse, [problem]),
             new LineCompleter(_root, CommandPrompt.Words).Complete

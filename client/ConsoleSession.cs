@@ -1,5 +1,3 @@
-using OrleansPbft.Client;
-
 namespace OrleansPbft.ClientConsole;
 
 /// <summary>
@@ -12,6 +10,7 @@ internal sealed class ConsoleSession(TextWriter notices) : IAsyncDisposable
     private ClusterTarget? _target;
     private EpochFollower? _connection;
     private PbftClient? _client;
+    private (string Folder, CircleHostClient Client)? _circle;
     private TimeSpan _timeout;
     private ClusterId? _cluster;
 
@@ -50,6 +49,16 @@ internal sealed class ConsoleSession(TextWriter notices) : IAsyncDisposable
         return _client;
     }
 
+    /// <summary>Gets the client of a circle's host, and connects if necessary.</summary>
+    /// <exception cref="PbftConnectionException">No host runs in the folder.</exception>
+    public async Task<CircleHostClient> ConnectToHostAsync(string folder, CancellationToken cancellationToken)
+    {
+        if (_circle?.Folder != folder)
+            await DisconnectAsync();
+        _circle ??= (folder, await CircleHostClient.ConnectAsync(folder, cancellationToken));
+        return _circle.Value.Client;
+    }
+
     /// <summary>Closes the connection. The next command makes a new one.</summary>
     public async Task DisconnectAsync()
     {
@@ -57,6 +66,8 @@ internal sealed class ConsoleSession(TextWriter notices) : IAsyncDisposable
             await _client.DisposeAsync();
         if (_connection is not null)
             await _connection.DisposeAsync();
+        _circle?.Client.Dispose();
+        _circle = null;
         _client = null;
         _connection = null;
     }

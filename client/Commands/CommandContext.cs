@@ -1,6 +1,3 @@
-using System.CommandLine;
-using OrleansPbft.Client;
-
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>
@@ -56,6 +53,10 @@ internal sealed class CommandContext(ConsoleSession session, ConsoleIo io)
             using var completion = new CancellationTokenSource(CompletionTimeout);
             try
             {
+                if (Options.CircleOf(parse) is { } folder)
+                    return await new GrainClient(
+                        await session.ConnectToHostAsync(folder, completion.Token)
+                    ).DescribeAsync(completion.Token);
                 var (target, timeout) = (Options.TargetOf(parse), Options.TimeoutOf(parse));
                 var client = await session.ConnectAsync(target, timeout, completion.Token);
                 return client.Cluster.Services.Contains(GrainCall.Service)
@@ -73,15 +74,33 @@ internal sealed class CommandContext(ConsoleSession session, ConsoleIo io)
     public async Task<KeyValueClient> ConnectToStoreAsync(ParseResult parse, CancellationToken cancellationToken) =>
         new(Receipt.Track(await ConnectAsync(parse, cancellationToken), parse));
 
-    /// <summary>Connects to the replicated grains of the cluster that the command line names.</summary>
+    /// <summary>Connects to the replicated grains of the cluster or the circle that the command line names.</summary>
     /// <exception cref="UsageException">The cluster has no replicated grains.</exception>
+    /// <exception cref="PbftOperationException">The command reads a grain type that the cluster lacks.</exception>
     public async Task<GrainClient> ConnectToGrainsAsync(ParseResult parse, CancellationToken cancellationToken)
     {
+        if (Options.CircleOf(parse) is { } folder)
+            return new(await session.ConnectToHostAsync(folder, cancellationToken));
         var client = await ConnectAsync(parse, cancellationToken);
-        return client.Cluster.Services.Contains(GrainCall.Service)
-            ? new(client)
-            : throw new UsageException("This cluster has no replicated grains. See 'pbft docs grains'.");
+        if (!client.Cluster.Services.Contains(GrainCall.Service))
+            throw new UsageException("This cluster has no replicated grains. See 'pbft docs grains'.");
+        var grains = new GrainClient(client);
+        if (
+            // call and load check the type together with the method
+            parse.CommandResult.Command
+                is { Name: not ("call" or "load"), Arguments: [Argument<string> { Name: "grain" } argument, ..] }
+            && parse.GetValue(argument) is { } type
+            && !Array.Exists(await DescribeAsync(grains, cancellationToken), known => known.Name == type)
+        )
+            GrainClient.RefuseUnlessStream(type);
+        return grains;
     }
+
+    /// <summary>Asks the host in a folder for the status of its circle.</summary>
+    public async Task<CircleStatusDocument> FetchCircleStatusAsync(
+        string folder,
+        CancellationToken cancellationToken
+    ) => await (await session.ConnectToHostAsync(folder, cancellationToken)).GetStatusAsync(cancellationToken);
 
     /// <summary>Describes the grains. The lines of a script share one description, but soon notice an upgrade.</summary>
     public async Task<GrainContract[]> DescribeAsync(GrainClient grains, CancellationToken cancellationToken)

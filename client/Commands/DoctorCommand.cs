@@ -6,14 +6,26 @@ internal static class DoctorCommand
     public static Command Create(CommandContext context) =>
         context.WithAction(new("doctor", "Diagnose problems, and suggest remedies."), async (parse, cancelled) =>
         {
+            if (context.Options.CircleOf(parse) is { } folder)
+            {
+                var circle = await context.FetchCircleStatusAsync(folder, cancelled);
+                return Describe(CircleFindings.Of(circle), CircleView.Summarize(circle), new { circle.Circle });
+            }
+
             var target = context.Options.TargetOf(parse);
             using var keys = target.Folder is null ? null : target.CreateKeys();
             return Describe(await target.FetchStatusAsync(keys, cancelled));
         });
 
-    public static CommandOutput Describe(StatusDocument status)
+    public static CommandOutput Describe(StatusDocument status) =>
+        Describe(
+            Doctor.Examine(status),
+            StatusView.Summarize(status),
+            new { status.FaultTolerance, status.SafeToStop }
+        );
+
+    private static CommandOutput Describe(List<Finding> findings, string summary, object facts)
     {
-        var findings = Doctor.Examine(status);
         var (verdict, exitCode) =
             findings.Count == 0 ? ("healthy", ExitCode.Done)
             : findings[0].Code == Doctor.Unknown ? (Doctor.Unknown, ExitCode.Failure)
@@ -24,12 +36,9 @@ internal static class DoctorCommand
                 new[] { $"{SeverityOf(finding)} ({finding.Code}): {finding.Cause}", $"  {finding.Remedy}" }
             )
             .DefaultIfEmpty("Nothing needs attention.")
-            .Append(StatusView.Summarize(status));
+            .Append(summary);
         var json = new
         {
-            status = verdict,
-            status.FaultTolerance,
-            status.SafeToStop,
             findings = findings.Select(static finding => new
             {
                 severity = SeverityOf(finding),
@@ -39,7 +48,7 @@ internal static class DoctorCommand
                 finding.Remedy,
             }),
         };
-        return CommandOutput.Done(lines, json) with { ExitCode = exitCode };
+        return CommandOutput.Done(lines, new { status = verdict }, facts, json) with { ExitCode = exitCode };
     }
 
     private static string SeverityOf(Finding finding) => finding.IsError ? "error" : "warning";

@@ -1,7 +1,4 @@
-using System.CommandLine;
-using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
@@ -25,6 +22,11 @@ internal sealed class GlobalOptions
         "file",
         "The file with the client's key, which 'keys id --create' makes. By default the key in the --config folder, or else a new key."
     );
+    private readonly Option<string?> _circle = Create<string?>(
+        "--circle",
+        "folder",
+        "Use private grains, through the host that runs in this folder. For call, grains, status and doctor."
+    );
     private readonly Option<double?> _timeout = Create<double?>(
         "--timeout",
         "seconds",
@@ -39,7 +41,7 @@ internal sealed class GlobalOptions
 
     public void AddTo(Command root)
     {
-        foreach (var option in (Option[])[_json, _endpoint, _config, _key, _timeout])
+        foreach (var option in (Option[])[_json, _endpoint, _config, _key, _circle, _timeout])
             root.Add(option);
     }
 
@@ -49,10 +51,23 @@ internal sealed class GlobalOptions
     /// <summary>Whether this command line, or the one that opened the prompt, has --endpoint.</summary>
     public bool HasEndpoint(ParseResult parse) => ValueOf(parse, _endpoint) is not null;
 
+    /// <summary>Gets the folder of a circle's host; null if the command line names none.</summary>
+    /// <exception cref="UsageException">It also names a cluster, a key or a time-out.</exception>
+    public string? CircleOf(ParseResult parse) =>
+        ValueOf(parse, _circle) is not { } folder ? null
+        : (ValueOf(parse, _endpoint) ?? ValueOf(parse, _config) ?? ValueOf(parse, _key)) is null
+        && ValueOf(parse, _timeout) is null
+            ? folder
+        : throw new UsageException(
+            "With --circle, the host reaches the cluster. Give --endpoint, --config, --key and --timeout to 'circle host' instead."
+        );
+
     /// <summary>Gets the cluster that the command line or the settings name, and the key file to use there.</summary>
     /// <exception cref="UsageException">The address is invalid.</exception>
     public ClusterTarget TargetOf(ParseResult parse)
     {
+        if (CircleOf(parse) is not null)
+            throw new UsageException("This works only with the cluster itself, so leave out --circle.");
         var (endpoint, folder) = (ValueOf(parse, _endpoint), ValueOf(parse, _config));
         if (endpoint is null && folder is null)
         {
@@ -78,6 +93,8 @@ internal sealed class GlobalOptions
     /// <exception cref="UsageException">No earlier call can have had this key.</exception>
     public void RequireEarlierKey(ParseResult parse)
     {
+        if (CircleOf(parse) is not null) // the host has the key
+            return;
         if (TargetOf(parse) is { Folder: null, KeyPath: null })
             throw new UsageException(
                 "A call id belongs to a key, and without --key or --config each start of the console has a new one. Give one of them. 'pbft keys id --create FILE' makes a key."

@@ -1,6 +1,4 @@
-using System.CommandLine;
 using System.Text.Json;
-using OrleansPbft.Client;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

@@ -1,4 +1,3 @@
-using System.CommandLine;
 using System.Text.Json;
 
 namespace OrleansPbft.ClientConsole.Commands;
@@ -31,9 +30,7 @@ internal static class HistoryCommands
             );
             List<string> lines =
             [
-                .. HistoryText
-                    .Describe(page, ((PbftClient)grains.Client).Cluster.Id)
-                    .DefaultIfEmpty("There are no entries."),
+                .. HistoryText.Describe(page, grains.Client.StateId!.Value).DefaultIfEmpty("There are no entries."),
             ];
             if (page.Next is { } next)
                 lines.Add($"  There are more: --after {next}");
@@ -56,7 +53,9 @@ internal static class HistoryCommands
             ReceiptOption.RequireNew(file);
             var parts =
                 (parse.GetValue(events) ? HistoryParts.Events : 0) | (parse.GetValue(values) ? HistoryParts.Values : 0);
-            var client = (PbftClient)(await context.ConnectToGrainsAsync(parse, cancelled)).Client;
+            var client =
+                (await context.ConnectToGrainsAsync(parse, cancelled)).Client as PbftClient
+                ?? throw new UsageException("A circle has no ledger, so its history has no proofs.");
             var proof = await HistoryProof.GetAsync(
                 client,
                 parse.GetRequiredValue(grain),

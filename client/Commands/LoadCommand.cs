@@ -1,4 +1,3 @@
-using System.CommandLine;
 using System.Globalization;
 using OrleansPbft.ClientConsole.Tables;
 
@@ -122,11 +121,14 @@ internal static class LoadCommand
             if (!load.IsDryRun)
                 context.Options.RequireEarlierKey(parse);
             var grains = await context.ConnectToGrainsAsync(parse, cancelled);
-            var (known, cluster) = (await grains.DescribeAsync(cancelled), grains.Client.Cluster!);
+            var known = await grains.DescribeAsync(cancelled);
+            var maxBytes = grains.Client is CircleHostClient host
+                ? host.Identity.MaxRequestBytes
+                : grains.Client.Cluster!.Options.MaxRequestBytes;
             await context.OnAnsweredAsync();
             return CallCommand.Find(known, load.Grain, load.Method).IsReadOnly
                 ? throw new UsageException($"{load.Grain}.{load.Method} is read-only, so it can load nothing.")
-                : await load.RunAsync(grains, cluster.Id, cluster.Options.MaxRequestBytes, context.Io, cancelled);
+                : await load.RunAsync(grains, grains.Client.StateId!.Value, maxBytes, context.Io, cancelled);
         });
 
         // The function returns true for the first word, and null if the option is not given.

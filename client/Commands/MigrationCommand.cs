@@ -1,6 +1,3 @@
-using System.CommandLine;
-using OrleansPbft.Client;
-
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>grains migration: shows how far the grains of a type are migrated, and which have failed.</summary>
@@ -16,7 +13,7 @@ internal static class MigrationCommand
         return context.WithAction(command, async (parse, cancelled) =>
         {
             var (type, key) = (parse.GetRequiredValue(grain), parse.GetValue(after));
-            if (member.NamesSilo(parse))
+            if (context.Options.CircleOf(parse) is null && member.NamesSilo(parse))
                 return Show(await FetchAsync(member.SiloOf(parse), type, key, cancelled));
             var grains = await context.ConnectToGrainsAsync(parse, cancelled);
             return Show(await grains.ReadAsync<MigrationStatus>(GrainCall.GetMigrationStatus(type, key), cancelled));

@@ -6,5 +6,7 @@ namespace OrleansPbft.ClientConsole.Commands;
 internal sealed record ReplyQuorum(View View, SequenceNumber Sequence, ReplicaSet Replicas)
 {
     public override string ToString() =>
-        $"sequence {Sequence.Value}, view {View.Number}, agreed by replicas {string.Join(", ", Replicas.ToIndexes())}";
+        Replicas == default
+            ? $"sequence {Sequence.Value} of the circle"
+            : $"sequence {Sequence.Value}, view {View.Number}, agreed by replicas {string.Join(", ", Replicas.ToIndexes())}";
 }

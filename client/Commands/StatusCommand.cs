@@ -1,3 +1,5 @@
+using Spectre.Console.Rendering;
+
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>status: shows the status that each replica reports.</summary>
@@ -17,26 +19,46 @@ internal static class StatusCommand
         return context.WithAction(command, async (parse, cancelled) =>
         {
             var every = parse.GetInterval(interval);
+            if (context.Options.CircleOf(parse) is { } folder)
+                return await ShowAsync(
+                    stop => context.FetchCircleStatusAsync(folder, stop),
+                    CircleView.Describe,
+                    CircleView.Parts
+                );
             var target = context.Options.TargetOf(parse);
             // The status needs no key, but only a member's key can see the names of methods.
             var hasKey = target.Folder is not null && File.Exists(target.KeyPath);
             using var keys = hasKey ? target.CreateKeys() : null;
-            if (parse.GetValue(watch))
+            return await ShowAsync(FetchAsync, StatusView.Describe, StatusView.Parts);
+
+            async Task<StatusDocument> FetchAsync(CancellationToken stop)
             {
-                var watching = new PollingView<StatusDocument>(
-                    stop => target.FetchStatusAsync(keys, stop),
-                    status => StatusView.Describe(status, context.Io),
-                    status => StatusView.Parts(status, context.Io),
-                    context.Io,
-                    context.Options.IsJson(parse),
+                var status = await target.FetchStatusAsync(keys, stop);
+                context.Seen.Replicas = status.N;
+                return status;
+            }
+
+            async Task<CommandOutput> ShowAsync<T>(
+                Func<CancellationToken, Task<T>> fetch,
+                Func<T, ConsoleIo, CommandOutput> describe,
+                Func<T, ConsoleIo, IEnumerable<IRenderable>> draw
+            )
+                where T : class
+            {
+                var io = context.Io;
+                if (!parse.GetValue(watch))
+                    return describe(await fetch(cancelled), io);
+                var isJson = context.Options.IsJson(parse);
+                var watching = new PollingView<T>(
+                    fetch,
+                    now => describe(now, io),
+                    now => draw(now, io),
+                    io,
+                    isJson,
                     every
                 );
                 return await watching.RunAsync(cancelled);
             }
-
-            var now = await target.FetchStatusAsync(keys, cancelled);
-            context.Seen.Replicas = now.N;
-            return StatusView.Describe(now, context.Io);
         });
     }
 }

@@ -32,6 +32,9 @@ public interface IPbftClient
             "A silo's own client cannot seal, because a secret must stay out of the replicas' processes. Use a PbftClient with a key of its own."
         );
 
+    /// <summary>Identifies the grains' state: that of the cluster, or of a circle. Ask the <see cref="Signer"/>.</summary>
+    internal ClusterId? StateId => Cluster?.Id;
+
     /// <summary>The clock by which <see cref="CallRetry"/> waits. Ask the <see cref="Signer"/>.</summary>
     internal TimeProvider Time => TimeProvider.System;
 

@@ -325,14 +325,18 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
         await DisposeOwnClientAsync();
         if (_definition.Client is { } options)
             _ownClient = await PbftClient.ConnectAsync(options, stop);
-        var connection = new Connection(_ownClient ?? FindHostClient(), _definition.Sources, version);
+        var client = _ownClient ?? FindHostClient();
+        if (_definition.PrivateGrain is { } contract && !client.Signer.ReachesPrivateGrains)
+            throw PrivateGrainGuard.Refuse(contract);
+        var connection = new Connection(client, _definition.Sources, version);
         _connection = connection;
         Raise(ref _progressed);
         return connection;
     }
 
     private IPbftClient FindHostClient() =>
-        _services.GetService<PbftClient>() // the interface may be registered for each signed-in user
+        // The interface may be registered for each signed-in user. In a circle's host, it reaches the private grains.
+        (_definition.PrivateGrain is null ? _services.GetService<PbftClient>() : null)
         ?? _services.GetService<IPbftClient>()
         ?? throw new InvalidOperationException(
             "The projection needs a client. Call AddPbftClient on the host's services, or set ProjectionBuilder.Client."
@@ -531,10 +535,10 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
         public MappingVersion Version => version;
 
         /// <summary>The cluster's id; empty for a stand-in in a test.</summary>
-        public string Cluster => $"{client.Signer.Cluster?.Id}";
+        public string Cluster => $"{client.Signer.StateId}";
 
         /// <summary>False for a rehearsal too, which must take over no tables.</summary>
-        public bool IsLocal => client.Signer.Cluster is null or { IsLocal: true, IsRehearsal: false };
+        public bool IsLocal => client.Signer is { StateId: null } or { Cluster: { IsLocal: true, IsRehearsal: false } };
 
         public string? Predecessor => client.Signer.Cluster?.RecoveredFrom;
 

@@ -31,6 +31,9 @@ public sealed class ProjectionBuilder
 
     internal List<Mapping> Mappings { get; } = [];
 
+    /// <summary>The interface of a mapped grain, if they are private.</summary>
+    internal Type? PrivateGrain { get; private set; }
+
     internal string[] Sources => [.. Mappings.Select(static mapping => mapping.Source).Distinct()];
 
     /// <summary>For how long PostgreSQL lets a process that has fallen silent keep the others out.</summary>
@@ -49,8 +52,18 @@ public sealed class ProjectionBuilder
     /// <typeparam name="TGrain">The grain's interface.</typeparam>
     /// <returns>A builder for the mappings of that grain type.</returns>
     /// <exception cref="OperationRejectedException">The type argument is not an interface.</exception>
+    /// <exception cref="NotSupportedException">The projection would map both private and public grains.</exception>
     public GrainProjectionBuilder From<TGrain>()
-        where TGrain : IReplicatedGrain => new(this, GrainInterface.Of(typeof(TGrain)).Name);
+        where TGrain : IReplicatedGrain
+    {
+        var contract = GrainInterface.Of(typeof(TGrain));
+        if (Mappings.Count > 0 && contract.IsPrivate != (PrivateGrain is not null))
+            throw new NotSupportedException(
+                $"A projection follows either private or public grains. Map {contract.Type.Name} in another projection."
+            );
+        PrivateGrain = contract.IsPrivate ? contract.Type : null;
+        return new(this, contract.Name);
+    }
 
     /// <summary>Describes the functions of all mappings, with the values that they have captured by now.</summary>
     internal string DescribeCode() =>

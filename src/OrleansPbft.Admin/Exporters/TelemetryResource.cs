@@ -13,6 +13,9 @@ internal sealed record TelemetryResource(string ServiceName)
     /// <summary>The service name of the console.</summary>
     public const string Console = "orleanspbft-client";
 
+    /// <summary>The service name of a circle's host.</summary>
+    public const string CircleHost = "orleanspbft-host";
+
     public const string ClusterAttribute = "pbft.cluster";
 
     public const string MemberAttribute = "pbft.member";

@@ -54,6 +54,12 @@ internal static class SpanNames
     /// <summary>Until the replies are sent.</summary>
     public const string Reply = "reply";
 
+    /// <summary>A call or read of private grains at its caller's host, until it has settled or is answered.</summary>
+    public const string Circle = "circle";
+
+    /// <summary>At each party's host, below <c>circle</c>, while the private call runs. No silo gets these traces' ids.</summary>
+    public const string CircleRun = "circle-run";
+
     /// <summary>A root, until the new view is active or abandoned (error <c>NoNewView</c>).</summary>
     public const string ViewChange = "view-change";
 

@@ -1,20 +1,20 @@
 using System.Globalization;
 using Microsoft.Extensions.Configuration;
 
-namespace OrleansPbft.ClientConsole;
+namespace OrleansPbft.Admin;
 
 /// <summary>
-/// Exports the traces and metrics of the console's clients, if OTLP is configured. The trace of a request begins
-/// with the client's span.
+/// Exports the traces and metrics of the console or of a circle's host, if OTLP is configured. The trace of a request
+/// begins with the client's span.
 /// </summary>
-internal static class ConsoleTelemetry
+internal static class ProcessTelemetry
 {
     private const string SampleRatioKey = "Pbft:Telemetry:SampleRatio";
     private const double DefaultSampleRatio = 0.01; // the same as the silo's
 
     /// <summary>Starts the export, which ends when the result is disposed; null if nothing is exported.</summary>
-    /// <remarks>A wrong setting only causes a notice. The console then works without an export.</remarks>
-    public static TelemetryExport? Start(IConfiguration configuration, TextWriter notices)
+    /// <remarks>A wrong setting only causes a notice. The process then works without an export.</remarks>
+    public static TelemetryExport? Start(IConfiguration configuration, TextWriter notices, string service)
     {
         var settings = new OtlpSettings(configuration);
         foreach (var warning in settings.Warnings)
@@ -30,8 +30,6 @@ internal static class ConsoleTelemetry
             && ratio is >= 0 and <= 1;
         if (settings.Traces)
             TraceSampling.Ratio = isRatio ? ratio : DefaultSampleRatio;
-        return TelemetryExport.Start(configuration, process =>
-            process.ExportProcess(settings, new(TelemetryResource.Console))
-        );
+        return TelemetryExport.Start(configuration, process => process.ExportProcess(settings, new(service)));
     }
 }
