@@ -3,12 +3,12 @@ using static System.FormattableString;
 namespace OrleansPbft.Admin;
 
 /// <summary>Diagnoses a circle, for <c>doctor --circle</c>.</summary>
-/// <finding codes="host-stopped rolled-back">
-/// A circle's host runs no calls, or the cluster has lost calls that the host saw settled.
+/// <finding codes="host-stopped host-problem rolled-back">
+/// A circle's host runs no calls, reports a problem, or the cluster has lost calls that the host saw settled.
 /// </finding>
 /// <finding codes="party-silent party-differs party-unapproved">
-/// A party leaves calls unconfirmed, has confirmed another outcome in the last 100 batches, or has not accepted the
-/// charter.
+/// A party leaves calls unconfirmed, has confirmed another outcome in the last 100 batches, or has not approved a
+/// renewal.
 /// </finding>
 internal static class CircleFindings
 {
@@ -17,7 +17,8 @@ internal static class CircleFindings
     private static Finding[] OfHost(CircleStatusDocument circle) =>
         circle.State switch
         {
-            "Running" => [],
+            "Running" when circle.Problem is null => [],
+            "Running" => [new("host-problem", null, circle.Problem, "The host still runs calls, if it can.")],
             "RolledBack" =>
             [
                 new(
@@ -59,12 +60,12 @@ internal static class CircleFindings
                 {
                     IsError = isFrozen,
                 };
-            if (!party.HasApproved)
+            if (party.IsAwaited)
                 yield return new(
                     "party-unapproved",
                     null,
-                    $"{party.Name} has not accepted the charter {circle.Fingerprint}.",
-                    $"Ask {party.Name} to run 'pbft circle host' with --charter."
+                    $"{party.Name} has not approved the renewal that another party wants.",
+                    $"If it agrees, {party.Name} runs 'pbft circle host' with the next --charter. If it has, its log says what it refuses."
                 );
             if (party.Differed is { } batch)
                 yield return new(

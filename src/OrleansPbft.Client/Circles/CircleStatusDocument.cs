@@ -21,12 +21,13 @@ internal sealed record CircleStatusDocument(
 
 /// <param name="Confirmed">The number of the last batch that the party has confirmed.</param>
 /// <param name="Differed">The batch for which it has confirmed another outcome than the others; null unless that is recent.</param>
+/// <param name="IsAwaited">True if another party has approved a renewal, and this one has not.</param>
 /// <param name="Release">The version of OrleansPbft that its host reports.</param>
 internal sealed record PartyDocument(
     string Name,
     long Confirmed,
     bool IsSilent,
     long? Differed,
-    bool HasApproved,
+    bool IsAwaited,
     string Release
 );

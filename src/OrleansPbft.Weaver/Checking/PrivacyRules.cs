@@ -22,7 +22,8 @@ internal sealed class PrivacyRules(TypeHierarchy types, CallGraph calls)
         {
             var data = types.AncestorsOf(grain).Where(IsOfUser).SelectMany(GrainCheck.DataOf).ToList();
             var held = types.HeldBy(data).SelectMany(types.ClassesOf).SelectMany(CecilExtensions.InstanceFields);
-            if (FindOther(grain, data.Concat(held.Select(static field => field.FieldType))) is { } stored)
+            data.AddRange(held.Select(static field => field.FieldType));
+            if ((FindOther(grain, data) ?? FindSealed(grain, data)) is { } stored)
                 yield return (grain, null, stored);
             streams.AddRange(SubscriptionsOf(grain).Select(name => (name, grain, (InstructionSite?)null)));
             foreach (var site in CodeOf(grain))
@@ -61,6 +62,11 @@ internal sealed class PrivacyRules(TypeHierarchy types, CallGraph calls)
                 Rules.Private,
                 $"{grain.PlainName()} is private, so it cannot keep a file. Let a public grain accept the sealed file, and store its reference here."
             ),
+            MethodReference { Name: "Disclose", DeclaringType.Namespace: RuntimeLibrary.PublicNamespace }
+                when !IsPrivate(grain) => new(
+                Rules.Private,
+                $"{grain.PlainName()} is public, so it has nothing to disclose. Use Publish, or a stream."
+            ),
             MethodReference called => FindOther(grain, [called.DeclaringType, .. called.TypeArguments()]),
             TypeReference type => FindOther(grain, [type]),
             _ => null,
@@ -68,13 +74,26 @@ internal sealed class PrivacyRules(TypeHierarchy types, CallGraph calls)
 
     /// <summary>Finds the interface of a public grain in a private one, or the reverse.</summary>
     private Violation? FindOther(TypeDefinition grain, IEnumerable<TypeReference> used) =>
-        used.SelectMany(CecilExtensions.UserParts)
+        used.SelectMany(CecilExtensions.Parts)
+            .Where(static part => part.Name != "IReplicatedGrain")
+            .Select(static part => part.Resolve())
+            .OfType<TypeDefinition>()
             .FirstOrDefault(type => type.IsInterface && types.IsReplicated(type) && IsPrivate(type) != IsPrivate(grain))
             is { } other
         && !types.AncestorsOf(grain).Contains(other) // GrainClassCheck reports that
             ? new(
                 Rules.Private,
                 $"The {SideOf(grain)} {grain.PlainName()} cannot call or refer to the {SideOf(other)} {other.PlainName()}. {Disclose}"
+            )
+            : null;
+
+    private Violation? FindSealed(TypeDefinition grain, IEnumerable<TypeReference> data) =>
+        IsPrivate(grain)
+        && data.SelectMany(CecilExtensions.Parts)
+            .Any(static part => part.FullName == $"{RuntimeLibrary.PublicNamespace}.Sealed`1")
+            ? new(
+                Rules.Private,
+                $"{grain.PlainName()} is private, and a circle has no sealing keys. Pass the value itself, which only the parties see."
             )
             : null;
 

@@ -62,6 +62,8 @@ public sealed class PrivacyTests
             public sealed record Terms(List<IDeal> Deals);
             public interface IRegistry : IReplicatedGrain, IGrainWithStringKey { Task Add(Terms terms); }
             public class Registry : ReplicatedGrain, IRegistry { public async Task Add(Terms terms) { } } // PBFT019
+            [Private] public interface IBids : IReplicatedGrain, IGrainWithStringKey { Task Add(Sealed<int> bid); }
+            public class Bids : ReplicatedGrain, IBids { public async Task Add(Sealed<int> bid) { } } // PBFT019
             [ImplicitStreamSubscription("paid")]
             public class Bank : ReplicatedGrain, IBank
             {

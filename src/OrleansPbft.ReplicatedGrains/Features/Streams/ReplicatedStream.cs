@@ -57,7 +57,7 @@ internal sealed class ReplicatedStream<T>(StreamPath path) : AsyncStream<T>(path
             );
         // Steps that can fail come before the first write, because the grain may catch the exception and continue.
         var subscribers = new Subscriptions(transaction.State).SubscribersOf(Path, transaction.Classes);
-        foreach (var subscriber in subscribers.Explicit.Concat(subscribers.Implicit))
+        foreach (var subscriber in subscribers.Implicit.Concat(subscribers.Explicit))
             grain.Class.RequireReaches(transaction.Classes.Find(subscriber.Name) ?? grain.Class);
         var stored = new StoredEvent(default, default, Path.Key, type, data)
         {
