@@ -24,7 +24,7 @@ public sealed partial class LayerTests
         ["Services"] = ("Core Security", ". | KeyValue | Configuration | Clients | Ledger"),
         ["Client"] = (
             "Core Security Services",
-            "Sockets | . Connections Grains Ledger Requests Sealing Telemetry | Configuration"
+            "Sockets | . Connections Grains Ledger Requests Sealing Telemetry | Configuration Circles"
         ),
         ["Gateway"] = (Client, "."),
         ["GrainStore"] = (
@@ -44,6 +44,11 @@ public sealed partial class LayerTests
         ["Server.ReplicatedGrains"] = (
             $"{Client} Gateway GrainStore ReplicatedGrains AspNetCore Admin Node Server",
             "Clients Replicas Upgrades | HttpApi | ."
+        ),
+        ["Circles.Grains"] = ($"{Client} GrainStore ReplicatedGrains", "Records | ."),
+        ["Circles"] = (
+            $"{Client} Gateway GrainStore ReplicatedGrains Admin Storage Server Server.ReplicatedGrains Circles.Grains",
+            "Charters | Calling | Engine | Hosting"
         ),
     };
 
@@ -80,7 +85,7 @@ public sealed partial class LayerTests
         using var module = Read(project);
 
         Assert.Equal(
-            project is "Gateway" or "ReplicatedGrains" or "Projections" or "Server" or "Server.ReplicatedGrains",
+            project is "Gateway" or "ReplicatedGrains" or "Projections" or "Server" or "Server.ReplicatedGrains" or "Circles.Grains" or "Circles",
             ReferencesOf(module, "Orleans.").Any()
         );
     }

@@ -16,6 +16,15 @@ public sealed class PackageTests
         Assert.DoesNotContain("RocksDB", ItemsOf(package, "PackageReference"));
     }
 
+    [Theory]
+    [InlineData("OrleansPbft")]
+    [InlineData("OrleansPbft.Server")]
+    public void Only_the_users_of_circles_get_their_grain_and_their_cryptography(string package)
+    {
+        Assert.DoesNotContain("OrleansPbft.Circles.Grains", AssembliesOf(package));
+        Assert.DoesNotContain("BouncyCastle.Cryptography", ItemsOf(package, "PackageReference"));
+    }
+
     /// <summary>No assembly refers to that of the module, so no build would notice if it were missing.</summary>
     [Fact]
     public void The_servers_package_brings_all_that_grains_need()
@@ -30,6 +39,8 @@ public sealed class PackageTests
     [Theory]
     [InlineData("OrleansPbft")]
     [InlineData("OrleansPbft.AspNetCore")]
+    [InlineData("OrleansPbft.Circles")]
+    [InlineData("OrleansPbft.Circles.Grains")]
     [InlineData("OrleansPbft.Projections")]
     [InlineData("OrleansPbft.Server")]
     public void A_package_brings_each_of_our_assemblies_that_it_uses(string package)

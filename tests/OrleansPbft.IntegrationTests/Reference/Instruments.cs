@@ -61,6 +61,7 @@ internal static partial class Instruments
         new ReplicaLinkMetrics(factory.Create(PbftTelemetry.Name)).Observe(static () => []);
         _ = new ClientPortMetrics(factory.Create(PbftTelemetry.Name));
         _ = MethodMetrics.CreateProfiler(factory, TimeProvider.System);
+        Admin.CircleMetrics.Observe(factory.Create(PbftTelemetry.Name), static () => null);
         ClientMetrics.Publish();
         _ = CryptographyMetrics.Begin();
         _ = JournalMetrics.Begin();
