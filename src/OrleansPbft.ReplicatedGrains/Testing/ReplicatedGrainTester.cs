@@ -48,8 +48,8 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     /// <exception cref="NotSupportedException">A class is invalid. The message lists all problems.</exception>
     public ReplicatedGrainTester(IServiceProvider? services, params Type[] grains)
     {
-        var classes = _classes = new GrainClasses(grains, services ?? new ServiceCollection().BuildServiceProvider());
-        _grains = grains;
+        _grains = TestCircle.AddTo(grains);
+        var classes = _classes = new GrainClasses(_grains, services ?? new ServiceCollection().BuildServiceProvider());
         _first = new(classes);
         _replicas = [_first.Run, new TestReplica(classes).Run];
     }
@@ -82,6 +82,9 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
 
     /// <summary>What the grain threw in the last call, with its stack trace; null if it threw nothing.</summary>
     public Exception? LastFailure { get; private set; }
+
+    /// <summary>What private grains have disclosed, the oldest first. Subscribers get it in <see cref="RunScheduledWork"/>.</summary>
+    public IReadOnlyList<Disclosure> Disclosures { get; private set; } = [];
 
     /// <summary>Makes the replicas behave as if the state had reached its quota.</summary>
     internal bool IsStateFull { get; set; }
@@ -563,6 +566,13 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
 
             if (isOrdered || GrainCall.Decode(call).Grain.Length > 0) // ignores subscribers' background reads
                 LastFailure = _first.Failure?.InnerException ?? _first.Failure;
+            if (isOrdered && DisclosedValue.Peek(Values) is [_, ..] values && GrainCall.NameIn(call, withKey: false) != TestCircle.Call)
+            {
+                // The task is complete already, because the tester answers synchronously.
+                this.GetGrain<ITestCircle>(TestCircle.Id).Announce(Disclosures.Count).GetAwaiter().GetResult();
+                Disclosures = [.. Disclosures, .. TestCircle.Number(values, Disclosures.Count, Time)];
+            }
+
             return first.Read();
         }
     }

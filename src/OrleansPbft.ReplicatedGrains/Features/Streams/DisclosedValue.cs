@@ -37,10 +37,13 @@ internal sealed record DisclosedValue(string Name, string Json) : IArrayRecord<D
     }
 
     /// <summary>Removes the rows that a call has written, and returns their values.</summary>
-    public static DisclosedValue[] Take(ServiceState state, RowChange[] changes)
+    public static DisclosedValue[] Take(ServiceState state, RowChange[] changes) =>
+        Array.Exists(changes, static change => change.After.KeySpan.StartsWith("~disclosed/"u8)) ? Take(state) : [];
+
+    public static DisclosedValue[] Peek(ServiceState state) => [.. state.Range(DisclosedValue.Format, Prefix).Select(static row => row.Value)];
+
+    public static DisclosedValue[] Take(ServiceState state)
     {
-        if (!Array.Exists(changes, static change => change.After.KeySpan.StartsWith("~disclosed/"u8)))
-            return [];
         var rows = state.Range(DisclosedValue.Format, Prefix).ToArray();
         foreach (var row in rows)
             state.Delete(row.Key);
