@@ -85,7 +85,14 @@ public sealed partial class LayerTests
         using var module = Read(project);
 
         Assert.Equal(
-            project is "Gateway" or "ReplicatedGrains" or "Projections" or "Server" or "Server.ReplicatedGrains" or "Circles.Grains" or "Circles",
+            project
+                is "Gateway"
+                    or "ReplicatedGrains"
+                    or "Projections"
+                    or "Server"
+                    or "Server.ReplicatedGrains"
+                    or "Circles.Grains"
+                    or "Circles",
             ReferencesOf(module, "Orleans.").Any()
         );
     }

@@ -6,7 +6,9 @@ internal static class CircleTasks
     public static CircleTaskResult CreateKeys(CircleTask.Keys task)
     {
         if (!Domain.IsName(task.Name))
-            throw new ArgumentException("A participant's name has small letters, digits, dots, dashes and underscores.");
+            throw new ArgumentException(
+                "A participant's name has small letters, digits, dots, dashes and underscores."
+            );
         using var folder = new CircleFolder(task.Folder);
         var kept =
             folder.HasKeys && !task.IsNew
@@ -95,7 +97,9 @@ internal static class CircleTasks
             .. charter.Participants.Select(static one =>
                 $"  {(one.IsGuest ? "guest" : "party")} {one.Name}, roles: {string.Join(", ", one.Roles.DefaultIfEmpty("none"))}"
             ),
-            .. charter.Removals.Names.Order(StringComparer.Ordinal).Select(static name => $"  allows the removal {name}"),
+            .. charter
+                .Removals.Names.Order(StringComparer.Ordinal)
+                .Select(static name => $"  allows the removal {name}"),
             $"  program {charter.Program}",
             $"fingerprint {charter.Fingerprint}",
         ];

@@ -566,7 +566,11 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
 
             if (isOrdered || GrainCall.Decode(call).Grain.Length > 0) // ignores subscribers' background reads
                 LastFailure = _first.Failure?.InnerException ?? _first.Failure;
-            if (isOrdered && DisclosedValue.Peek(Values) is [_, ..] values && GrainCall.NameIn(call, withKey: false) != TestCircle.Call)
+            if (
+                isOrdered
+                && DisclosedValue.Peek(Values) is [_, ..] values
+                && GrainCall.NameIn(call, withKey: false) != TestCircle.Call
+            )
             {
                 // The task is complete already, because the tester answers synchronously.
                 this.GetGrain<ITestCircle>(TestCircle.Id).Announce(Disclosures.Count).GetAwaiter().GetResult();

@@ -40,7 +40,8 @@ internal sealed record DisclosedValue(string Name, string Json) : IArrayRecord<D
     public static DisclosedValue[] Take(ServiceState state, RowChange[] changes) =>
         Array.Exists(changes, static change => change.After.KeySpan.StartsWith("~disclosed/"u8)) ? Take(state) : [];
 
-    public static DisclosedValue[] Peek(ServiceState state) => [.. state.Range(DisclosedValue.Format, Prefix).Select(static row => row.Value)];
+    public static DisclosedValue[] Peek(ServiceState state) =>
+        [.. state.Range(DisclosedValue.Format, Prefix).Select(static row => row.Value)];
 
     public static DisclosedValue[] Take(ServiceState state)
     {

@@ -38,7 +38,11 @@ internal sealed class ReplicatedStream<T>(StreamPath path) : AsyncStream<T>(path
     public override Task OnNextAsync(T item, StreamSequenceToken? token = null)
     {
         var grain = GrainTransaction.Running;
-        if (Path.Namespace == Disclosure.Stream && grain.Class.Type.FullName != "OrleansPbft.Circles.CircleGrain" && !TypeNames.IsOurs(grain.Class.Type))
+        if (
+            Path.Namespace == Disclosure.Stream
+            && grain.Class.Type.FullName != "OrleansPbft.Circles.CircleGrain"
+            && !TypeNames.IsOurs(grain.Class.Type)
+        )
             throw new OperationRejectedException(
                 $"Only circles publish to '{Disclosure.Stream}'. Use another namespace."
             );

@@ -38,15 +38,36 @@ public sealed class CircleHostTests : IAsyncLifetime
 
         Assert.Equal("400", await _rig.AskAsync("alpha", "call", "Contract", "may", "Charge", "400", "--id", "one"));
         Assert.Equal("400", await _rig.AskAsync("alpha", "call", "Contract", "may", "Charge", "400", "--id", "one"));
-        await _rig.AskAsync("beta", "grains", "load", "Contract", "Charge", _rig.PathOf("may.csv"), "--key-column", "key");
+        await _rig.AskAsync(
+            "beta",
+            "grains",
+            "load",
+            "Contract",
+            "Charge",
+            _rig.PathOf("may.csv"),
+            "--key-column",
+            "key"
+        );
         Assert.Equal("420", await _rig.AskAsync("regulator", "call", "Contract", "may", "Total"));
         Assert.NotEqual(0, (await _rig.AsAsync("regulator", "grains", "state", "Contract", "may")).ExitCode);
         Assert.Equal("june", await _rig.AskAsync("alpha", "grains", "keys", "Contract"));
-        Assert.Contains("host@beta", await _rig.AskAsync("alpha", "grains", "history", "Contract", "may"), StringComparison.Ordinal);
+        Assert.Contains(
+            "host@beta",
+            await _rig.AskAsync("alpha", "grains", "history", "Contract", "may"),
+            StringComparison.Ordinal
+        );
         Assert.Equal("Nothing needs attention.", await _rig.AskAsync("alpha", "doctor"));
         Assert.Equal(2, (await _rig.AsAsync("beta", "status", "--json")).Json.GetProperty("parties").GetArrayLength());
-        Assert.Contains("leave out --circle", (await _rig.AsAsync("beta", "get", "may")).Errors, StringComparison.Ordinal);
-        Assert.Contains("already runs", (await _rig.RunAsync(_rig.HostTask("beta"))).Lines[0], StringComparison.Ordinal);
+        Assert.Contains(
+            "leave out --circle",
+            (await _rig.AsAsync("beta", "get", "may")).Errors,
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            "already runs",
+            (await _rig.RunAsync(_rig.HostTask("beta"))).Lines[0],
+            StringComparison.Ordinal
+        );
         if (!OperatingSystem.IsWindows())
             Assert.Equal((UnixFileMode)0b111_000_000, File.GetUnixFileMode(_rig.PathOf("alpha", "run")));
         await RefusesPlainClientsAsync();
@@ -59,7 +80,11 @@ public sealed class CircleHostTests : IAsyncLifetime
         var alpha = await _rig.StartHostAsync("alpha", First, _fingerprint, services =>
             services.AddPbftProjection<ContractReports>(
                 static projection =>
-                    projection.From<IContract>().MapFields(static (string _, ContractFields fields) => new ContractRow { Cents = fields.Cents }),
+                    projection
+                        .From<IContract>()
+                        .MapFields(
+                            static (string _, ContractFields fields) => new ContractRow { Cents = fields.Cents }
+                        ),
                 options => options.UseSqlite($"Data Source={_rig.PathOf("reports.db")};Pooling=false")
             )
         );
@@ -189,13 +214,28 @@ public sealed class CircleHostTests : IAsyncLifetime
         await Assert.ThrowsAsync<NotSupportedException>(() => plain.GetHistoryAsync<IContract>("may", null, Cancelled));
         Assert.False(plain.HasSent);
         var orleans = _rig.Silo.Services.GetRequiredService<IGrainFactory>();
-        Assert.Contains("[Private]", Assert.Throws<NotSupportedException>(() => orleans.GetGrain<IContract>("may")).Message, StringComparison.Ordinal);
-        Assert.DoesNotContain("Contract/", await http.GetStringAsync(new Uri("/openapi/v1.json", UriKind.Relative), Cancelled), StringComparison.Ordinal);
+        Assert.Contains(
+            "[Private]",
+            Assert.Throws<NotSupportedException>(() => orleans.GetGrain<IContract>("may")).Message,
+            StringComparison.Ordinal
+        );
+        Assert.DoesNotContain(
+            "Contract/",
+            await http.GetStringAsync(new Uri("/openapi/v1.json", UriKind.Relative), Cancelled),
+            StringComparison.Ordinal
+        );
 
         var run = await ConsoleRun.OfAsync("--endpoint", $"{_rig.Address}", "grains", "state", "Contract", "plain-key");
-        using var answer = await http.GetAsync(new Uri("/v1/grains/Contract/state?key=plain-key", UriKind.Relative), Cancelled);
+        using var answer = await http.GetAsync(
+            new Uri("/v1/grains/Contract/state?key=plain-key", UriKind.Relative),
+            Cancelled
+        );
         Assert.Contains("There is no grain Contract", run.Errors, StringComparison.Ordinal);
-        Assert.Contains("There is no grain Contract", await answer.Content.ReadAsStringAsync(Cancelled), StringComparison.Ordinal);
+        Assert.Contains(
+            "There is no grain Contract",
+            await answer.Content.ReadAsStringAsync(Cancelled),
+            StringComparison.Ordinal
+        );
     }
 
     public sealed class ContractRow : ProjectedRow

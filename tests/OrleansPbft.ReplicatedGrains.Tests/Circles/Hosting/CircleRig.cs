@@ -17,7 +17,8 @@ internal sealed class CircleRig : IAsyncDisposable
 
     public IHost Silo { get; private set; } = null!;
 
-    public Uri Address => new(Silo.Services.GetServices<IHostedService>().OfType<EndpointServer>().Single().Urls.First());
+    public Uri Address =>
+        new(Silo.Services.GetServices<IHostedService>().OfType<EndpointServer>().Single().Urls.First());
 
     public string PathOf(params string[] names) => Path.Combine([_root.FullName, .. names]);
 
@@ -28,11 +29,14 @@ internal sealed class CircleRig : IAsyncDisposable
             await Silo.StopAndDisposeAsync();
         Silo = await TestHost.StartSiloAsync(static silo =>
         {
-            silo.UseSingleSiloClustering().AddPbftLocalCluster(static options => options.ClientTimeout = SafetyNet.Limit);
+            silo.UseSingleSiloClustering()
+                .AddPbftLocalCluster(static options => options.ClientTimeout = SafetyNet.Limit);
             silo.AddPbftEndpoints("http://127.0.0.1:0");
             Type[] kept = [typeof(CircleGrain), typeof(Dues), typeof(Contract)];
             silo.Services.PostConfigure<TypeManifestOptions>(types =>
-                types.InterfaceImplementations.RemoveWhere(type => GrainClassCheck.IsGrain(type) && !kept.Contains(type))
+                types.InterfaceImplementations.RemoveWhere(type =>
+                    GrainClassCheck.IsGrain(type) && !kept.Contains(type)
+                )
             );
         });
     }
@@ -47,18 +51,36 @@ internal sealed class CircleRig : IAsyncDisposable
         foreach (var name in names)
         {
             var card = (await RunAsync(new CircleTask.Keys(PathOf(name), name, IsNew: false))).Fields!["card"];
-            invited.Add(name == "regulator" ? new(card, [name], IsGuest: true) : new(card, ["billing"], IsGuest: false));
+            invited.Add(
+                name == "regulator" ? new(card, [name], IsGuest: true) : new(card, ["billing"], IsGuest: false)
+            );
         }
 
         var drafted = await RunAsync(
-            new CircleTask.Draft(PathOf(names[0]), [.. invited], null, renews is null ? null : PathOf(renews), [], PathOf(file))
+            new CircleTask.Draft(
+                PathOf(names[0]),
+                [.. invited],
+                null,
+                renews is null ? null : PathOf(renews),
+                [],
+                PathOf(file)
+            )
         );
         Assert.True(drafted.Fields is not null, drafted.Lines[0]);
         return drafted.Fields["fingerprint"];
     }
 
     public CircleTask.Host HostTask(string name, string? charter = null, string? fingerprint = null) =>
-        new(PathOf(name), charter is null ? null : PathOf(charter), fingerprint, [Address], null, null, null, SafetyNet.Limit);
+        new(
+            PathOf(name),
+            charter is null ? null : PathOf(charter),
+            fingerprint,
+            [Address],
+            null,
+            null,
+            null,
+            SafetyNet.Limit
+        );
 
     /// <summary>Starts or restarts a host, and returns its services.</summary>
     public async Task<IServiceProvider> StartHostAsync(
@@ -107,7 +129,8 @@ internal sealed class CircleRig : IAsyncDisposable
     /// <summary>Waits until a participant's doctor says something.</summary>
     public Task DiagnosedAsync(string name, string text) =>
         HostTests.EventuallyAsync(async () =>
-            await AsAsync(name, "doctor") is var run && (run.Output + run.Errors).Contains(text, StringComparison.Ordinal)
+            await AsAsync(name, "doctor") is var run
+            && (run.Output + run.Errors).Contains(text, StringComparison.Ordinal)
         );
 
     public async ValueTask DisposeAsync()
@@ -118,7 +141,11 @@ internal sealed class CircleRig : IAsyncDisposable
         _root.Delete(recursive: true);
     }
 
-    private static Task<CircleTaskResult> RunAsync(CircleTask task, Action<IServiceCollection> add, CancellationToken stop)
+    private static Task<CircleTaskResult> RunAsync(
+        CircleTask task,
+        Action<IServiceCollection> add,
+        CancellationToken stop
+    )
     {
         var builder = Host.CreateEmptyApplicationBuilder(settings: null);
         add(builder.Services);
