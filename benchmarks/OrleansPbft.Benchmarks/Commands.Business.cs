@@ -160,6 +160,17 @@ internal static partial class Commands
         );
     }
 
+    private static Command Sealed()
+    {
+        var options = new ScheduleOptions(callers: 64, seconds: 4, warmUp: 12);
+        return Define(
+            "sealed",
+            "Calls with a value of 1 KiB that is sealed for two readers, compared with the same value in plain.",
+            [options.Callers, options.RoundCount, .. options.Common],
+            parsed => SealedReport.RunAsync(options.Read(parsed))
+        );
+    }
+
     private static Command Signed()
     {
         var options = new ScheduleOptions(callers: 64, seconds: 4, warmUp: 12);

@@ -62,6 +62,7 @@ internal static partial class Commands
             EachFeature(),
             Shares(),
             Signed(),
+            Sealed(),
             Latency(),
             Endurance(),
             EqualWork(),

@@ -112,9 +112,12 @@ internal sealed class MeasuredCluster : FederationRig<Process>, IDisposable
     /// <summary>Like <see cref="StartAsync(string[])"/>, for a federation with the <see cref="Workload.AuthorityKey"/>.</summary>
     public async Task StartWithAuthorityAsync(params string[] keyOptions)
     {
-        using var authority = KeyPair.Create();
+        using KeyPair authority = KeyPair.Create(),
+            other = KeyPair.Create();
         var domain = $"domain={Workload.Domain} member=replica-0 keys={authority.ClientId}";
-        await StartAsync([.. keyOptions, "--role-authority", domain]);
+        var otherDomain = $"domain={Workload.OtherDomain} member=replica-1 keys={other.ClientId}";
+        await StartAsync([.. keyOptions, "--role-authority", domain, "--role-authority", otherDomain]);
+        KeyFile.Save(Path.Combine(ClientFolder, $"{Workload.OtherDomain}.pem"), other);
         KeyFile.Save(Path.Combine(ClientFolder, Workload.AuthorityKey), authority);
     }
 

@@ -36,6 +36,9 @@ internal sealed class BusinessClient(Clients clients)
             WorkloadKind.Pay => PaymentLoadOf(workload).PayAsync(workload),
             WorkloadKind.OpenWallets => (_transfers = new(_client, keys)).OpenAsync(workload.Callers),
             WorkloadKind.Transfer => RunTimedAsync(_ => _transfers!.TransferAsync()),
+#if HAS_SEALING
+            WorkloadKind.Offer or WorkloadKind.OfferSealed => OfferLoad.RunAsync(clients, workload),
+#endif
             WorkloadKind.ReuseFirstId => RunOnceAsync(_ => PaymentLoadOf(workload).ReuseFirstIdAsync()),
             WorkloadKind.Edit => RunTimedAsync(_ => EditAsync(Random.Shared.Next(keys))),
             WorkloadKind.Read => RunTimedAsync(_ => ReadAsync(Random.Shared.Next(keys))),

@@ -56,7 +56,7 @@ internal sealed class Clients(PbftClient first, string folder) : IAsyncDisposabl
 
     private Task<PbftClient> GetAuthorityAsync() => ConnectAsync("authority", Workload.AuthorityKey);
 
-    private async Task<PbftClient> ConnectAsync(string name, string keyFile) =>
+    public async Task<PbftClient> ConnectAsync(string name, string keyFile) =>
         _others.GetValueOrDefault(name)
         ?? (_others[name] = await LoadClient.ConnectAsync(folder, Path.Combine(folder, keyFile)));
 }

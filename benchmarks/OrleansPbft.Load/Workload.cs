@@ -24,6 +24,10 @@ internal enum WorkloadKind
 
     /// <summary>Reads the state of each asset once: in pages if there is one caller, and else with a call for each.</summary>
     ReadStates,
+
+    /// <summary>Stores a text of 1 KiB in a random grain, in plain or sealed for two domains.</summary>
+    Offer,
+    OfferSealed,
     ReuseFirstId,
 
     /// <summary>Fails unless the grains' balances and quantities add up to all acknowledged calls.</summary>
@@ -87,6 +91,9 @@ internal sealed record Workload(WorkloadKind Kind, int Callers, long Keys)
 {
     /// <summary>The users' domain.</summary>
     public const string Domain = "bank";
+
+    /// <summary>A second reader of sealed values. Its authority's key is in a file of its name.</summary>
+    public const string OtherDomain = "regulator";
 
     /// <summary>The file in the client's folder that has the key of that domain's role authority.</summary>
     public const string AuthorityKey = "authority.pem";

@@ -19,6 +19,7 @@ internal static class CallCommand
             "name",
             "The call's id. A retry with the same id returns the first result or failure, by default for a day."
         );
+        var (sealFor, openWith) = (command.AddSealFor(), command.AddOpenWith());
         command.Add(context.Receipt.Option);
         grain.CompletionSources.Add(_ => context.KnownGrains().Select(static contract => contract.Name));
         key.CompletionSources.Add(_ => context.Seen.Keys);
@@ -44,6 +45,7 @@ internal static class CallCommand
 
         async Task<CommandOutput> CallAsync(ParseResult parse, CancellationToken cancelled)
         {
+            using var opener = openWith(parse);
             var grains = await context.ConnectToGrainsAsync(parse, cancelled);
             var known = await context.DescribeAsync(grains, cancelled);
             if (parse.GetValue(grain) is not { } name)
@@ -60,18 +62,29 @@ internal static class CallCommand
                     GrainArgument.Of(parameter.Name, Read(word, parameter.Type))
                 )
                 .ToArray();
-            var answer = await new GrainClient(context.Receipt.Track(grains.Client, parse)).AskAsync(
+            var client = context.Receipt.Track(grains.Client, parse);
+            var answer = await new GrainClient(
+                await SealingClient.ForAsync(client, name, called, sealFor(parse), cancelled)
+            ).AskAsync(
                 new(name, parse.GetRequiredValue(key)!, called.Name, args, parse.GetValue(id)),
                 called.IsReadOnly,
                 cancelled
             );
             context.Seen.SeeKey(parse.GetRequiredValue(key)!);
+            var (result, failure) = opener is null ? (answer.Value, null) : SealingCommands.Open(answer.Value, opener);
+            if (failure is not null)
+                return CommandOutput.Error(
+                    ExitCode.Failure,
+                    failure.Code,
+                    $"The call has run, but its result does not open. {failure.Message}",
+                    new { mayHaveExecuted = !called.IsReadOnly, result }
+                );
             var shown =
                 called.Result.Length == 0 ? "done"
-                : answer.Value.ValueKind == JsonValueKind.String ? answer.Value.GetString()!
-                : JsonSerializer.Serialize(answer.Value, ConsoleJson.OneLine);
+                : result.ValueKind == JsonValueKind.String ? result.GetString()!
+                : JsonSerializer.Serialize(result, ConsoleJson.OneLine);
             var quorum = new ReplyQuorum(answer.View, answer.Sequence, answer.Replicas);
-            return CommandOutput.Done([shown, $"  {quorum}"], new { result = answer.Value }, quorum);
+            return CommandOutput.Done([shown, $"  {quorum}"], new { result }, quorum);
         }
     }
 
@@ -107,7 +120,7 @@ internal static class CallCommand
     /// </summary>
     internal static JsonElement Read(string word, string type)
     {
-        if (type != "String")
+        if (type is not ("String" or "Sealed<String>"))
         {
             if (ServiceJson.IsTooDeep(Encoding.UTF8.GetBytes(word)))
                 throw new UsageException(ServiceJson.TooDeep);

@@ -22,6 +22,7 @@ internal static class KeysCommand
             CreateClient(context),
             CreateId(context),
             CreateConsent(context),
+            SealingCommands.Create(context),
             CreateShow(context),
             CreateAllow(context),
             CreateRemove(context),

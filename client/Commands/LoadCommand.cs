@@ -77,6 +77,7 @@ internal static class LoadCommand
             "--recovered",
             "Continue in a recovered cluster that knows no call of the load."
         );
+        var sealFor = command.AddSealFor();
         return context.WithAction(command, async (parse, cancelled) =>
         {
             TableFormat format = new(parse.GetRequiredValue(key))
@@ -126,9 +127,17 @@ internal static class LoadCommand
                 ? host.Identity.MaxRequestBytes
                 : grains.Client.Cluster!.Options.MaxRequestBytes;
             await context.OnAnsweredAsync();
-            return CallCommand.Find(known, load.Grain, load.Method).IsReadOnly
-                ? throw new UsageException($"{load.Grain}.{load.Method} is read-only, so it can load nothing.")
-                : await load.RunAsync(grains, grains.Client.StateId!.Value, maxBytes, context.Io, cancelled);
+            var called = CallCommand.Find(known, load.Grain, load.Method);
+            if (called.IsReadOnly)
+                throw new UsageException($"{load.Grain}.{load.Method} is read-only, so it can load nothing.");
+            if (called.TakesSealed && sealFor(parse) is [])
+                throw new UsageException(
+                    $"{load.Grain}.{load.Method} takes sealed values. Name their readers, as in --seal-for bank,shop."
+                );
+            var client = await SealingClient.ForAsync(grains.Client, load.Grain, called, sealFor(parse), cancelled);
+            // Padding and Base64 make a sealed value up to half as long again.
+            maxBytes -= called.TakesSealed ? maxBytes / 3 : 0;
+            return await load.RunAsync(new(client), grains.Client.StateId!.Value, maxBytes, context.Io, cancelled);
         });
 
         // The function returns true for the first word, and null if the option is not given.

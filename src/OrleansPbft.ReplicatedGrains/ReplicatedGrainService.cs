@@ -222,6 +222,7 @@ internal sealed class ReplicatedGrainService
                 Call: nameof(GrainCall.SetRoles)
                     or nameof(GrainCall.AllowUsers)
                     or nameof(GrainCall.RemoveRoles)
+                    or nameof(GrainCall.SetSealingKey)
                     or nameof(GrainCall.Remind)
             };
 

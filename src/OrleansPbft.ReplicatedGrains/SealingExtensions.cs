@@ -37,6 +37,11 @@ public static class SealingExtensions
         try
         {
             json = ValueWriter.ToJson(SealedCodec<T>.Content, value, "The secret");
+            var isComplete = true;
+            if (NullCheck.Of(SealedCodec<T>.Content).FindNull(value, ref isComplete) is { } path)
+                throw new OperationRejectedException(
+                    $"The secret{path} is null. Pass a value, or declare that part with a question mark."
+                );
         }
         catch (OperationRejectedException refusal)
         {

@@ -30,6 +30,7 @@ public sealed partial class LayerTests
         ("Streams", "Events"),
         ("History", "Events"),
         ("Roles", "History"),
+        ("Sealing", ""),
         ("Feed", "Events History Migrations States"),
         ("Owners", "History Indexes"),
         ("Work", "Holds Indexes Migrations Outbox Owners Streams"),

@@ -1,3 +1,5 @@
+using System.Text.Json.Serialization;
+
 namespace OrleansPbft.Client;
 
 /// <summary>Describes the interface of a replicated grain to callers that do not have its assembly.</summary>
@@ -23,6 +25,10 @@ internal sealed record GrainContract(
 /// <param name="IsReadOnly">True if the method only reads, so that its calls need not be ordered.</param>
 internal sealed record MethodContract(string Name, ParameterContract[] Parameters, string Result, bool IsReadOnly)
 {
+    /// <summary>True if an argument can contain a sealed value. Clients of 1.0.0 refuse the member, so false is left out.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool TakesSealed { get; init; }
+
     public override string ToString() =>
         $"{Name.Split('(')[0]}({string.Join(", ", Parameters.Select(static parameter => $"{parameter.Type} {parameter.Name}"))}){(Result.Length > 0 ? ": " + Result : "")}";
 }

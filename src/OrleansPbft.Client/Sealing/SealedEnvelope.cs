@@ -210,12 +210,35 @@ internal sealed class SealedEnvelope
         }
     }
 
-    public PbftSealingException Missealed(string detail = "") =>
-        new(
-            $"The sealed value is damaged, and its sender {Sender ?? Signer.Fingerprint} has signed it so. Ask for it to be sealed again.{detail}"
-        );
+    /// <summary>Like <see cref="Open"/>, and refuses what two parsers of JSON could read differently.</summary>
+    public JsonElement OpenJson(SealingKey key)
+    {
+        var json = Open(key);
+        try
+        {
+            var value = JsonElement.Parse(
+                json,
+                new() { AllowDuplicateProperties = false, MaxDepth = ServiceJson.MaxDepth }
+            );
+            using var text = MessagePackBuffer.Rent();
+            StoredForm.FromJson(json, text); // throws for a lone surrogate
+            return Utf8.IsValid(json) && value.ValueKind != JsonValueKind.Null ? value : throw Missealed();
+        }
+        catch (Exception failure)
+            when (failure is JsonException or InvalidOperationException or OperationRejectedException)
+        {
+            throw Missealed(); // a parser's message may quote the secret
+        }
+    }
+
+    public bool IsFor(SealingKey key) => key.Find(_keys) is not null;
 
     public override string ToString() => $"sealed for {string.Join(", ", Readers)}";
+
+    private PbftSealingException Missealed() =>
+        new(
+            $"The sealed value is damaged, and its sender {Sender ?? Signer.Fingerprint} has signed it so. Ask for it to be sealed again."
+        );
 
     private static SigningInput StatementOf(byte[] bytes) =>
         SigningInput.Seal(Digest.Of(bytes.AsSpan(..^SignatureBytes)));

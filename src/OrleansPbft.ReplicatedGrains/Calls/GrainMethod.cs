@@ -19,6 +19,7 @@ internal sealed class GrainMethod
     private readonly bool _takesToken;
     private StrongBox<bool>? _takesObservers; // another thread could see half of a bool?
     private StrongBox<bool>? _canShare;
+    private StrongBox<bool>? _takesSealed;
 
     private GrainMethod(MethodInfo method)
     {
@@ -90,6 +91,15 @@ internal sealed class GrainMethod
             )
         ).Value;
 
+    public bool TakesSealed =>
+        (
+            _takesSealed ??= new(
+                _arguments
+                    .SelectMany(static codec => Codecs.Walk("", codec))
+                    .Any(static part => part.Codec is ISealedCodec)
+            )
+        ).Value;
+
     /// <summary>Its parameters, without a cancellation token.</summary>
     public IEnumerable<(ParameterInfo Parameter, Codec Codec)> Parameters => _parameters.Zip(_arguments);
 
@@ -110,7 +120,10 @@ internal sealed class GrainMethod
             ],
             Result is null ? "" : TypeNames.Describe(Result.Type),
             IsReadOnly
-        );
+        )
+        {
+            TakesSealed = TakesSealed,
+        };
 
     /// <exception cref="NotSupportedException"><see cref="FindProblem"/> rejects the method.</exception>
     public static GrainMethod Of(MethodInfo method) =>

@@ -69,20 +69,23 @@ public sealed class Sealed<T> : IEquatable<Sealed<T>>
         ArgumentNullException.ThrowIfNull(key);
         if (ExecutionScope.Current is { } scope)
             throw scope.Refuse("a SealingKey");
-        var json = Envelope.Open(key);
+        var json = Envelope.OpenJson(key);
         try
         {
-            _ = JsonElement.Parse(json, new() { AllowDuplicateProperties = false }); // two parsers could choose differently
             var reader = new ValueReader(References: null, IsExact: true)
             {
                 SkipsUnknownMembers = true,
+                RequiresNames = true, // a reader without the type would overlook an id
                 CheckSealed = static _ => throw new CodecException("is a sealed value, which no replica has checked."),
             };
-            return (T)(reader.ReadAll(SealedCodec<T>.Content, json, "Its content") ?? throw new JsonException());
+            var (value, isComplete) = (reader.ReadAll(SealedCodec<T>.Content, json, "Its content"), true);
+            return NullCheck.Of(SealedCodec<T>.Content).FindNull(value, ref isComplete) is null
+                ? (T)value!
+                : throw new OperationRejectedException("It has a null where its type allows none.");
         }
-        catch (Exception failure) when (failure is JsonException or OperationRejectedException)
+        catch (OperationRejectedException)
         {
-            // A parser's message may quote the secret, and messages get into logs.
+            // Its message may quote a part of the secret, and messages get into logs.
             throw new PbftSealingException(
                 $"The content that {Sender ?? $"{Signer}"} has sealed is not a valid {TypeNames.Describe(typeof(T))}. Ask for it to be sealed again, or update this program."
             );

@@ -176,7 +176,8 @@ internal sealed class TestReplica : IGrainServiceObserver
         Encoding.UTF8.GetString(row.KeySpan) is var key
         && GrainRows.KindOf(key) is { } kind
         && (
-            Array.Exists(ClientDirectory.Rows, own => own.Prefix == kind.Prefix)
+            kind.Prefix == GrainRows.SealingKeys
+            || Array.Exists(ClientDirectory.Rows, own => own.Prefix == kind.Prefix)
             || key.StartsWith($"{kind.Prefix}{RoleCalls.HistorySubject}/", StringComparison.Ordinal)
         );
 

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using OrleansPbft.Client;
 using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
@@ -19,6 +20,12 @@ internal sealed class ExampleValue
 
     private static JsonNode? CreateScalar(Codec codec)
     {
+        if (codec is ISealedCodec)
+            return new JsonObject
+            {
+                [SealedEnvelope.ReadersMember] = new JsonArray(),
+                [SealedEnvelope.BytesMember] = "",
+            };
         if (codec.Type.IsValueType)
             return JsonNode.Parse(ValueWriter.ToJson(codec, Activator.CreateInstance(codec.Type), "An example").Span);
         if (codec.Type.IsAssignableTo(typeof(IReplicatedGrain)))

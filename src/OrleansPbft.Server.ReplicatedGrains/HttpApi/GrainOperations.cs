@@ -4,6 +4,7 @@ using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using Microsoft.OpenApi;
 using OrleansPbft.AspNetCore;
+using OrleansPbft.Client;
 using OrleansPbft.ReplicatedGrains;
 using static OrleansPbft.Server.ApiSchemas;
 
@@ -22,6 +23,7 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
     private readonly HashSet<Type> _inArguments = [];
     private readonly NullabilityInfoContext _nullability = new();
     private readonly IDictionary<string, IOpenApiSchema> _schemas = document.Components!.Schemas!;
+    private string? _sealed;
 
     /// <summary>
     /// Replaces the generic operation of <see cref="Route"/> with one operation for each grain method. Each inherits
@@ -215,6 +217,8 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
     {
         if (codec is IObjectCodec or IEnumCodec)
             return ReferenceTo(codec);
+        if (codec is ISealedCodec)
+            return new OpenApiSchemaReference(_sealed ??= AddSealed(), document);
         var last = declared?.ElementType ?? declared?.GenericTypeArguments.LastOrDefault();
         return codec.Children.Select(static child => child.Codec).ToArray() switch
         {
@@ -236,6 +240,16 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
             },
             _ => ScalarOf(codec.Type),
         };
+    }
+
+    private string AddSealed()
+    {
+        var name = Reserve("Sealed");
+        _schemas[name] = ObjectOf([
+            new(SealedEnvelope.ReadersMember, ArrayOf(ScalarOf(typeof(string)))),
+            new(SealedEnvelope.BytesMember, ScalarOf(typeof(byte[]))),
+        ]);
+        return name;
     }
 
     /// <summary>Returns a reference to the named schema of a class or enum.</summary>

@@ -270,6 +270,19 @@ internal static class GrainsApi
         }
     }
 
+    /// <summary>Keeps a secret that was posted by mistake from the other members.</summary>
+    private static async Task RefusePlaintextAsync(GrainCall call, GrainClass grain, GrainMethod method)
+    {
+        try
+        {
+            await new SealedParameters(SchemaBuilder.DescribeCall(grain, method.Name)).SealAsync(call, seal: null);
+        }
+        catch (PbftSealingException refusal)
+        {
+            throw new BadHttpRequestException(refusal.Message, refusal);
+        }
+    }
+
     private static async Task<IResult> CallAsync(
         GrainCall call,
         GrainCaller caller,
@@ -303,6 +316,8 @@ internal static class GrainsApi
             );
         if (call.Args.Any(static argument => ServiceJson.IsTooDeep(argument.Json.Span)))
             throw new BadHttpRequestException(ServiceJson.TooDeep);
+        if (method.TakesSealed)
+            await RefusePlaintextAsync(call, RequireClass(silo, call.Grain), method);
         // Get the client only after the grain was found, because creating the client requires a cluster with replicated
         // grains.
         GrainAnswer answer;

@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Security.Cryptography;
 using System.Text;
 
 namespace OrleansPbft.Services;
@@ -109,14 +108,6 @@ internal readonly struct SigningInput
         var signature = new byte[EnvelopeEncoding.SignatureBytes];
         key.Sign(_hash, signature);
         return signature;
-    }
-
-    /// <inheritdoc cref="Sign(ISigner)"/>
-    public byte[] Sign(ECDsa key)
-    {
-        Span<byte> hash = stackalloc byte[Digest.Bytes];
-        _hash.CopyTo(hash);
-        return key.SignHash(hash);
     }
 
     public bool IsSignedBy(PublicKey key, byte[]? signature)

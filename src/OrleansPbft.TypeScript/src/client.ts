@@ -138,6 +138,12 @@ export class SigningClient<Api extends Grains = Grains> {
   #relayId: string | undefined;
 
   /**
+   * Sees each call of a grain's method before it is signed, and may throw.
+   * @internal
+   */
+  guard: ((call: GrainCall, options: SendOptions) => Promise<void>) | undefined;
+
+  /**
    * @param options The cluster, the user's key and the relay.
    * @throws RangeError if the lifetime is out of range.
    */
@@ -145,6 +151,16 @@ export class SigningClient<Api extends Grains = Grains> {
     if (!(lifetimeSeconds >= 1 && lifetimeSeconds <= maxLifetimeSeconds))
       throw new RangeError(`lifetimeSeconds must be from 1 to ${maxLifetimeSeconds}, not ${lifetimeSeconds}.`);
     this.#options = { ...options, lifetimeSeconds };
+  }
+
+  /** @internal */
+  get options(): SigningClientOptions {
+    return this.#options;
+  }
+
+  /** @internal */
+  readBuiltIn(call: string, args: unknown[], options: SendOptions): Promise<Proven<unknown>> {
+    return this.#read(builtIn(call, ...args), options);
   }
 
   /**
@@ -251,6 +267,7 @@ export class SigningClient<Api extends Grains = Grains> {
       throw new RangeError(`A call's id is a string of 1 to ${maxCallIdLength} characters.`);
     const { cluster, signer, lifetimeSeconds } = this.#options;
     const copy = copyOf(request);
+    if (copy.call.grain !== '') await this.guard?.(copy.call, options);
     const relay = (this.#relayId ??= await this.#fetchRelayId(options));
     const exp = Math.floor(Date.now() / 1000 + lifetimeSeconds);
     const token = await signer.createToken(

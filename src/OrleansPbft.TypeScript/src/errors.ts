@@ -19,6 +19,11 @@ export class RetiredKeysError extends PbftError {
   override readonly name = 'RetiredKeysError';
 }
 
+/** A value could not be sealed or opened, or a plaintext was refused in place of a sealed value. */
+export class SealingError extends PbftError {
+  override readonly name = 'SealingError';
+}
+
 /** The relay could not be reached, or has refused. If a read or `sign` raises this error itself, nothing was signed. */
 export class RelayError extends PbftError {
   override readonly name = 'RelayError';

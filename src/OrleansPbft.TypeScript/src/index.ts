@@ -16,5 +16,6 @@ export type { GrainsOf } from './openapi.js';
 export type { Proven } from './outcome.js';
 export { type LedgerCall, type VerifiedReceipt, type VerifyOptions, verifyReceipt } from './receipt.js';
 export { HttpRelay, type Relay } from './relay.js';
+export { type Opened, type SealOptions, type Sealed, Sealer, SealingKey } from './sealing.js';
 export type { Outcome, SignedCall } from './signed-call.js';
 export { type SignCallback, Signer } from './signer.js';

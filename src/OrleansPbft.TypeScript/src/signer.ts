@@ -71,7 +71,7 @@ export class Signer {
       throw new RangeError(
         'Pass the whole name, such as ada@bank. It has at most 320 characters and no control characters, and its domain has no capitals.',
       );
-    const signature = await this.#sign(toUtf8(`OrleansPbft/1 statement\0consent\0${name}`));
+    const signature = await this.sign(toUtf8(`OrleansPbft/1 statement\0consent\0${name}`));
     return `${name}:${toHex(this.#coordinates)}:${toHex(signature)}`;
   }
 
@@ -88,7 +88,7 @@ export class Signer {
 
     // jose signs only with keys that it is given (RFC 7515, section 5.1, has these steps).
     const input = `${base64url.encode(JSON.stringify(header))}.${base64url.encode(payload)}`;
-    return `${input}.${base64url.encode(await this.#sign(toUtf8(input)))}`;
+    return `${input}.${base64url.encode(await this.sign(toUtf8(input)))}`;
   }
 
   static async #create(publicKey: CryptoKey | undefined, privateKey: CryptoKey | SignCallback): Promise<Signer> {
@@ -100,7 +100,13 @@ export class Signer {
     return new Signer(toHex(await computeId(coordinates)), coordinates, publicKey, privateKey);
   }
 
-  async #sign(message: Bytes): Promise<Bytes> {
+  /** @internal */
+  get coordinates(): Bytes {
+    return this.#coordinates;
+  }
+
+  /** @internal */
+  async sign(message: Bytes): Promise<Bytes> {
     const key = this.#privateKey;
     const signed = new Uint8Array(
       await (typeof key === 'function' ? key(message) : subtle().sign(ecdsa, key, message)),

@@ -40,9 +40,9 @@ export class FakeCluster {
   readonly #founding: Record<string, string>;
   #settings: Record<string, string>;
 
-  constructor(size = 4) {
+  constructor(size = 4, settings: Record<string, string> = {}) {
     this.members = createMembers(size);
-    this.#founding = this.#settings = { epoch: '0', ...settingsOf(this.members) };
+    this.#founding = this.#settings = { epoch: '0', ...settingsOf(this.members), ...settings };
     this.id = this.#epochId.toString('hex');
   }
 

@@ -87,6 +87,10 @@ public sealed class JsonFieldsTests(ScriptedSilo cluster) : IClassFixture<Script
             (await RunAsync("keys", "consent", "--create", Path.Combine(_directory.FullName, "ada.pem"), "bank")).Json
         );
         AssertDocumented(
+            "keys sealing",
+            (await RunAsync("keys", "sealing", "bank", folder + ".pem", "--no-publish")).Json
+        );
+        AssertDocumented(
             "keys init",
             (await RunAsync("keys", "init", "--out", folder, "--role-authority", $"domain=bank keys={authority}")).Json
         );

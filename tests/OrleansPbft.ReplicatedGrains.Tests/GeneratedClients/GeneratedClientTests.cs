@@ -128,7 +128,12 @@ public sealed class GeneratedClientTests : IAsyncLifetime
         await authority.EnrollClientAsync(relay, "relay@bank", [], Cancelled);
 
         await Desk("original").Save(new());
-        await using var client = await TypeScript.StartAsync("signed-client.js", Address);
+        using var key = SealingKey.LoadOrCreate(PathOf("sealing.pem"));
+        await authority.PublishSealingKeyAsync("bank", key, cancellationToken: Cancelled);
+        var vault = authority.GetGrain<IOrderDesk>("vault");
+        var note = await authority.SealAsync(new Remark("from .NET"), vault, ["bank"], id: null, Cancelled);
+        await vault.Confide(note);
+        await using var client = await TypeScript.StartAsync("signed-client.js", Address, PathOf("sealing.pem"));
         var user = KeyConsent.Parse((await client.LineAsync("enroll ")).Split(' ')[1]);
         await authority.EnrollSigningUserAsync(user, "ada@bank", [], Cancelled);
         await client.TypeLineAsync("done");
@@ -141,6 +146,8 @@ public sealed class GeneratedClientTests : IAsyncLifetime
         Assert.True(await client.ExitAsync() == 0, client.Errors);
         Assert.Equal(beforeRevocation, await Desk("signed").Renumber(0));
         await AssertOnlyTheMemoChangedAsync("signed copy");
+        var answer = (await vault.Confide(note))!;
+        Assert.Equal(("ada@bank", new Remark("from TypeScript")), (answer.Sender, answer.Open(key)));
     }
 
     private async Task RunNSwagClientAsync(string symbol, params string[] options)

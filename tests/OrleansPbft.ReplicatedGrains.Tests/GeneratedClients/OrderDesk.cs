@@ -11,6 +11,9 @@ public interface IOrderDesk : IReplicatedGrain, IGrainWithStringKey
 
     Task Save(Order order);
 
+    /// <summary>Returns the note that it replaces.</summary>
+    Task<Sealed<Remark>?> Confide(Sealed<Remark> note);
+
     /// <summary>Adds to the order's id, and returns the sum. Throws if the addend is negative.</summary>
     Task<long> Renumber(long by = 2);
 
@@ -101,11 +104,18 @@ public sealed class RenumberingException(long id) : Exception("An id cannot shri
 public sealed class OrderDesk : ReplicatedGrain, IOrderDesk
 {
     private Order? _order;
+    private Sealed<Remark>? _note;
 
     [Indexed]
     public string? Memo => _order?.Memo;
 
     public Task<Order?> Load() => Task.FromResult(_order);
+
+    public Task<Sealed<Remark>?> Confide(Sealed<Remark> note)
+    {
+        (var replaced, _note) = (_note, note);
+        return Task.FromResult(replaced);
+    }
 
     public Task Save(Order order)
     {

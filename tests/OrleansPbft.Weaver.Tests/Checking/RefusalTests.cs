@@ -16,6 +16,7 @@ public sealed class RefusalTests : IDisposable
                 _ = System.Diagnostics.Stopwatch.StartNew(); // PBFT001
                 _ = names.Shuffle(); // PBFT002
                 _ = Commitment.NewSalt(); // PBFT002
+                _ = ((Sealed<int>)null!).Open(null!); // PBFT002
                 await Task.Delay(1); // PBFT003
                 await Task.CompletedTask.ContinueWith(_ => { }, TaskScheduler.Default); // PBFT003
                 System.IO.File.Delete(text); // PBFT004

@@ -11,8 +11,14 @@ export function isRecord(value) {
   return typeof value === 'object' && value !== null && !Array.isArray(value) && !JSON.isRawJSON?.(value);
 }
 
+function isSealed(value) {
+  return isRecord(value) && Object.keys(value).length === 2 && typeof value.envelope === 'string' && Array.isArray(value.sealedFor)
+    && value.sealedFor.length <= 64 && value.sealedFor.every((domain) => typeof domain === 'string' && domain.length <= 64);
+}
+
 export function showValue(value) {
   if (typeof value === 'string') return showText(value);
+  if (isSealed(value)) return el('span', { class: 'sealed' }, 'sealed for ', showBadges(value.sealedFor.map(visible)));
   const members = isRecord(value) || Array.isArray(value) ? Object.entries(value) : [];
   return members.length === 0 ? el('span', { class: value === null ? 'literal faint' : 'literal' }, JSON.stringify(value)) : showMembers(members);
 }

@@ -27,6 +27,7 @@ export interface paths {
   '/v1/grains/Account/Deposit': Write<{ cents: Wide }, Wide>;
   '/v1/grains/Account/Withdraw': Write<{ cents: Wide }, Wide>;
   '/v1/grains/Tender/Bid': Write<{ bid: string }, null>;
+  '/v1/grains/Auction/Offer': Write<{ price: { sealedFor: string[]; envelope: string } }, null>;
   '/v1/grains/Tender/Reveal': Write<{ cents: Wide; salt: string }, null>;
 }
 

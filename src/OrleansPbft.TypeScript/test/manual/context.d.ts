@@ -12,6 +12,7 @@ declare global {
   const der: ArrayBuffer;
   const message: MessageEvent<string>;
   const payments: Map<string, unknown>;
+  const pem: string;
   const signer: Signer;
   const tender: Grain<GrainsOf<paths>['Tender']>;
   const text: string;

@@ -4,6 +4,8 @@ import {
   Cluster,
   type GrainsOf,
   HttpRelay,
+  Sealer,
+  SealingKey,
   Signer,
   SigningClient,
   verifyHistoryProof,
@@ -98,6 +100,16 @@ deepEqual(
 const proof = (await desk.history({ number: 1, parts: 'Events' })).receipt.text;
 const [entry] = (await verifyHistoryProof(proof, cluster)).value.entries;
 deepEqual([entry.number, entry.events?.length, entry.changes], [1, 1, undefined]);
+
+// A secret goes from .NET to here, and back.
+const sealing = connect(submit);
+const sealer = new Sealer(sealing);
+const vault = sealing.grain('OrderDesk', 'vault');
+// @ts-expect-error a plaintext
+await rejects(vault.call('Confide', { note: { text: 'secret' } }), { name: 'SealingError' });
+const note = await sealer.seal({ text: 'from TypeScript' }, { grain: 'OrderDesk', key: 'vault', readers: ['bank'] });
+const key = await SealingKey.fromPem(process.getBuiltinModule('node:fs').readFileSync(process.argv[3], 'utf8'));
+deepEqual((await key.open((await vault.call('Confide', { note })).value!)).value, { text: 'from .NET' });
 
 const withheld = await desk.sign('Renumber', { by: 2 });
 await ask('revoke');

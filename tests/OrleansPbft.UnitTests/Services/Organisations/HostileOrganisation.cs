@@ -63,6 +63,7 @@ internal sealed class HostileOrganisation
             ["KeyValueStore/Range"] = static () => KeyValueOperation.Range(""),
             ["Grains/Describe"] = () => Encode(GrainCall.Describe),
             ["Grains/WhoAmI"] = () => Encode(GrainCall.WhoAmI),
+            ["Grains/GetSealingKey"] = () => Encode(GrainCall.GetSealingKey("north")),
             ["Grains/ListKeys"] = () => Encode(GrainCall.ListKeys(Grain, after: null, limit: 10)),
             ["Grains/FindKeys"] = () => Encode(GrainCall.FindKeys(Grain, Index, RangeQuery.All, null, limit: 10)),
             ["Grains/ListIndexes"] = () => Encode(GrainCall.ListIndexes(Grain)),
@@ -115,6 +116,7 @@ internal sealed class HostileOrganisation
             ["Grains/SetRoles"] = () => Encode(SetRoles(Client(), Name())),
             ["Grains/AllowUsers"] = () => Encode(GrainCall.AllowUsers(IdOf(Client()), Grant())),
             ["Grains/RemoveRoles"] = () => Encode(GrainCall.RemoveRoles(IdOf(Client()))),
+            ["Grains/SetSealingKey"] = () => Encode(PublishKey(Choose("rival", "north"))),
             ["TransparencyLog/erase"] = () => new EraseBody(Entry()).Encode(),
             ["Clients/allow"] = () => Allow(Choose("guest", "new@north", Client())).Encode(),
             ["Clients/remove"] = () => new RemoveClient(IdOf(Choose("guest", "ada@north", Client()))).Encode(),
@@ -202,6 +204,21 @@ internal sealed class HostileOrganisation
             decision,
             decision.InputFor($"{_cluster.Grains.Cluster}", Key(_sender).ClientId).Sign(Key(_signer))
         );
+
+    private GrainCall PublishKey(string domain)
+    {
+        var answer = _cluster.Submit(
+            "rival",
+            GrainCall.Service,
+            GrainCall.GetSealingKey(domain).Encode(),
+            isOrdered: false
+        );
+        var version =
+            answer.Status == ExecutionStatus.Done && ServiceJson.Decode<PublishedKey[]>(answer.Data.Span) is [var last]
+                ? last.Version
+                : 0;
+        return GrainCall.SetSealingKey(PublishedKey.Create(domain, version + 1, Key("spare").PublicKey, Key(_signer)));
+    }
 
     private string Member() => Choose("d", "a");
 

@@ -21,6 +21,7 @@ public sealed class HostileOrganisationTests
         "Grains/SetRoles",
         "Grains/AllowUsers",
         "Grains/RemoveRoles",
+        "Grains/SetSealingKey",
         "Clients/allow",
         "Clients/remove",
         "TransparencyLog/erase",
