@@ -102,6 +102,7 @@ internal sealed class CallTable : IDisposable
         io.ShowProgress("");
         if (problems is not [])
             throw new TableException(problems);
+        _cleaner.RefusesSuspect = false;
         if (_batches is not null && Origin is not null)
             Count = ReadRows().Sum(static batch => (long)batch.Rows.Length); // refuses a batch that a correction has split
     }

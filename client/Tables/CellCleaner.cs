@@ -27,6 +27,9 @@ internal sealed partial class CellCleaner(TableFormat format, ColumnMap map)
     )]
     private static partial Regex Total { get; }
 
+    /// <summary>False once the file is checked, which saves the search in each cell that is sent.</summary>
+    public bool RefusesSuspect { get; set; } = !format.KeepsSuspect;
+
     /// <summary>Cleans a cell of the key's column, or of one that has a parameter.</summary>
     public Cell Clean(Cell cell, int position)
     {
@@ -38,7 +41,7 @@ internal sealed partial class CellCleaner(TableFormat format, ColumnMap map)
             return default;
         cell = RemoveApostrophe(RemoveBackslashes(cell));
         if (
-            !format.KeepsSuspect
+            RefusesSuspect
             && FindSuspicion(cell, isText, isKey, column?.Type.Name is "double" or "single") is { } problem
         )
             throw new FormatException($"{problem} {Keep}");

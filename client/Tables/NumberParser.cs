@@ -117,7 +117,7 @@ internal sealed partial class NumberParser(TableFormat format, ColumnForm form)
 
     /// <summary>Splits a cell into its digits, and the signs that a spreadsheet shows around them.</summary>
     [GeneratedRegex(
-        @"^(?<open>\()?(?<sign>[+-])?(?<unit>[^0-9.,+()-]*)(?(open)|(?<open>\()?)(?<number>[+-]?[0-9.,](.*[0-9.,])?)(?<unit>[^0-9()]*)(?(open)\))(?<unit>[^0-9()]*)\z",
+        @"^(?<open>\()?(?<sign>[+-])?(?<unit>[^0-9.,+()-]*)(?(open)|(?<open>\()?)(?<number>[+-]?[0-9.,](.*[0-9.,])?)(?<unit>[^0-9()+-]*)(?(open)\))(?<unit>[^0-9()+-]*)\z",
         RegexOptions.ExplicitCapture | RegexOptions.Singleline
     )]
     private static partial Regex Signs();

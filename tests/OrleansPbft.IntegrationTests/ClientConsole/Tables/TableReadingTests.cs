@@ -49,6 +49,7 @@ public sealed class TableReadingTests : IDisposable
     [InlineData("note", "NULL", "--null")]
     [InlineData("note", "'=1", "--apostrophes")]
     [InlineData("price", "1.500", "may mean 1.500 or 1500. Give --decimal")]
+    [InlineData("price", "12-", "is not a number.\n")]
     [InlineData("price", "12%", "--percent")]
     [InlineData("price", "$5", "--currency '$'")]
     [InlineData("isGreen", "WAHR", "--booleans")]
