@@ -82,6 +82,12 @@ internal static partial class Commands
                 parsed => TableReport.RunAsync(parsed.GetValue(Rounds))
             ),
             Define(
+                "table-forms",
+                "The console's load of a workbook compared with CSV, and of batches compared with single rows.",
+                [Rounds],
+                parsed => TableReport.CompareFormsAsync(parsed.GetValue(Rounds))
+            ),
+            Define(
                 "projection",
                 "Projections into SQLite and PostgreSQL, compared with the baseline.",
                 [Rounds],

@@ -18,6 +18,7 @@ public interface IAccount : IPayable, IReplicatedGrain, IGrainWithIntegerKey;
 public interface ITeller : IReplicatedGrain, IGrainWithIntegerKey
 {
     Task Add(int amount);
+    Task AddAll(List<int> amount);
 
     [ReadOnly]
     Task<long> Balance();
@@ -85,6 +86,8 @@ public sealed class Teller : ReplicatedGrain, ITeller
     private long _balance;
 
     public async Task Add(int amount) => _balance += amount;
+
+    public async Task AddAll(List<int> amount) => _balance += amount.Sum();
 
     public async Task<long> Balance() => _balance;
 }
