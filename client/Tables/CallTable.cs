@@ -57,9 +57,7 @@ internal sealed class CallTable : IDisposable
         _parsers = Array.ConvertAll(Map.Columns, column =>
             column is null ? null : new CellParser(column, format, _survey)
         );
-        _batches = format.Batch is { } rows
-            ? new(_parameters[^1].Member, rows, maxRequestBytes, areRejected: Map.Origin >= 0)
-            : null;
+        _batches = format.Batch is { } rows ? new(_parameters[^1].Member, rows, areRejected: Map.Origin >= 0) : null;
         _json = new(_buffer, new() { Encoder = ConsoleJson.OneLine.Encoder });
     }
 
@@ -104,18 +102,18 @@ internal sealed class CallTable : IDisposable
             throw new TableException(problems);
         _cleaner.RefusesSuspect = false;
         if (_batches is not null && Origin is not null)
-            Count = ReadRows().Sum(static batch => (long)batch.Rows.Length); // refuses a batch that a correction has split
+            Count = ReadRows(_maxRequestBytes).Sum(static batch => (long)batch.Rows.Length); // refuses a batch that a correction has split
     }
 
     /// <summary>Reads the rows, after <see cref="Check"/> has accepted them.</summary>
-    public IEnumerable<TableRow> ReadRows()
+    public IEnumerable<TableRow> ReadRows(int batchBytes)
     {
         var rows = _finder
             .Read(static (_, problem) => throw new TableException([problem]))
             .Select(row =>
                 ToRow(row.Line, row.Number, row.Cells, static (_, problem) => throw new TableException([problem]))!
             );
-        return _batches?.Join(rows) ?? rows;
+        return _batches?.Join(rows, Origin is null ? batchBytes : _maxRequestBytes) ?? rows;
     }
 
     public void Dispose() => _json.Dispose();
@@ -216,16 +214,7 @@ internal sealed class CallTable : IDisposable
 
     private Cell Clean(Cell cell, int position) =>
         Map.Columns[position] is not null || position == Map.Key ? _cleaner.Clean(cell, position)
-        // An ignored cell would otherwise get another apostrophe in each file of rejected rows.
-        : Map.IsIgnored[position] || cell.IsBlank
-            ? (
-                Map.Origin >= 0 && cell.Text is ['\'', _, ..] text && Map.Header.Separator != TableWriter.Workbook
-                    ? cell with
-                    {
-                        Text = text[1..],
-                    }
-                    : cell
-            )
+        : Map.IsIgnored[position] || cell.IsBlank ? _cleaner.CleanIgnored(cell)
         : throw new FormatException("is in a column without a name. Name the column, or give --ignore-column ''.");
 
     private RowOrigin ParseOrigin(Cell cell) =>

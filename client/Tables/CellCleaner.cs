@@ -48,6 +48,10 @@ internal sealed partial class CellCleaner(TableFormat format, ColumnMap map)
         return cell;
     }
 
+    /// <summary>Without this, an ignored cell would get another apostrophe in each file of rejected rows.</summary>
+    public Cell CleanIgnored(Cell cell) =>
+        map.Origin >= 0 && format.RemovesApostrophes == true ? RemoveApostrophe(cell) : cell;
+
     private static string? FindSuspicion(Cell cell, bool isText, bool isKey, bool isFloat) =>
         cell switch
         {

@@ -18,6 +18,9 @@ internal sealed record LoadBinding(string Cluster, string Client, string Call, s
 
     /// <summary>The <see cref="TableFormat.Choices"/>. Rejected rows need them too, but a spreadsheet may have changed their form.</summary>
     public string[] Choices { get; init; } = [];
+
+    /// <summary>The size at which a batch ends. Each run must make the same batches, even if the cluster's limit has changed.</summary>
+    public int BatchBytes { get; init; }
 }
 
 internal enum RowState : byte

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Globalization;
 using System.Numerics;
 using System.Text.RegularExpressions;
@@ -11,6 +12,8 @@ internal sealed partial class NumberParser(TableFormat format, ColumnForm form)
     private const int SpreadsheetDigits = 15;
     private const string Point = "a decimal point";
     private const string Comma = "a decimal comma";
+
+    private static readonly SearchValues<char> Digits = SearchValues.Create("0123456789.,-");
 
     /// <summary>True if a spreadsheet may have rounded a number of JSON, or has shown less than it stores.</summary>
     public static bool HasTooManyDigits(string number) =>
@@ -125,7 +128,7 @@ internal sealed partial class NumberParser(TableFormat format, ColumnForm form)
     private string ReadWithSigns(string text, bool isTyped)
     {
         var unit = "";
-        if (text.AsSpan().ContainsAnyExcept("0123456789.,-"))
+        if (text.AsSpan().ContainsAnyExcept(Digits))
         {
             if (Signs().Match(text) is not { Success: true, Groups: var parts })
                 throw new FormatException("is not a number.");

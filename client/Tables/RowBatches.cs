@@ -6,10 +6,10 @@ namespace OrleansPbft.ClientConsole.Tables;
 /// rows, all its rows have that number, so a correction never moves a row into another call.
 /// </remarks>
 /// <param name="list">The parameter's name. In the call of a single row, it has one element without brackets.</param>
-internal sealed class RowBatches(string list, int maxRows, int maxRequestBytes, bool areRejected)
+internal sealed class RowBatches(string list, int maxRows, bool areRejected)
 {
     /// <exception cref="TableException">The corrected rows of a batch no longer fit into one call.</exception>
-    public IEnumerable<TableRow> Join(IEnumerable<TableRow> rows)
+    public IEnumerable<TableRow> Join(IEnumerable<TableRow> rows, int maxRequestBytes)
     {
         var (batch, bytes) = (new List<TableRow>(), 0);
         foreach (var row in rows)

@@ -72,6 +72,7 @@ internal sealed record TableLoad(string Grain, string Method, string File, Table
         )
         {
             Choices = Format.Choices,
+            BatchBytes = maxRequestBytes,
         };
         using var progress = LoadProgress.Open(Locate(table, wanted));
         RequireBinding(progress, wanted, table.Origin);

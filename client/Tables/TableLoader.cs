@@ -43,7 +43,7 @@ internal sealed class TableLoader(
     /// <summary>Returns what has interrupted the run; null if each row has been passed to <c>onEnded</c>.</summary>
     public async Task<Exception?> RunAsync(CancellationToken cancellationToken)
     {
-        using var rows = table.ReadRows().GetEnumerator();
+        using var rows = table.ReadRows(progress.Binding.BatchBytes).GetEnumerator();
         using var stopping = cancellationToken.Register(() => _abandon.CancelAfter(Grace));
         try
         {

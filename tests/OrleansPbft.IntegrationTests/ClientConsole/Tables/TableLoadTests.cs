@@ -356,6 +356,7 @@ public sealed class TableLoadTests : IDisposable
             new("till") { Batch = 500 }
         );
         await CrashAsync(load, atCall: 2, hasArrived: true);
+        _rig.MaxRequestBytes = 350_000; // room for a third row, which must not move to another batch
 
         Assert.Contains(
             "other options",

@@ -20,6 +20,8 @@ internal sealed class TableRig : TimeProvider, IFakeClient, IDisposable
 
     public CancellationTokenSource Stop { get; set; } = new();
 
+    public int MaxRequestBytes { get; set; } = 256 << 10;
+
     public ClientId Id => Tester.Client;
 
     private IPbftClient Replicas => ((IPbftClient)Tester).For(GrainCall.Service);
@@ -40,7 +42,7 @@ internal sealed class TableRig : TimeProvider, IFakeClient, IDisposable
         load.RunAsync(
             new(this),
             cluster,
-            256 << 10,
+            MaxRequestBytes,
             new(TextReader.Null, TextWriter.Null, TextWriter.Null) { Time = this },
             Stop.Token
         );
