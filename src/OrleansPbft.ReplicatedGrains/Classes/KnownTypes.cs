@@ -19,6 +19,7 @@ internal sealed class KnownTypes(GrainClass grain)
             .AncestorsOf(grain.Type)
             .Select(static ancestor => ancestor.Assembly)
             .Where(static assembly => !TypeNames.IsOfPlatform(assembly) && assembly != typeof(KnownTypes).Assembly)
+            .DefaultIfEmpty(grain.Type.Assembly) // for the tester's own grain
             .SelectMany(static assembly => LoadReferences(assembly).Prepend(assembly))
             .Distinct();
 

@@ -76,6 +76,11 @@ public sealed class CircleHostTests : IAsyncLifetime
     [Fact, Trait("Category", "Nightly")]
     public async Task A_projection_and_a_trace_follow_a_call_through_the_hosts()
     {
+        var database = $"Data Source={_rig.PathOf("reports.db")};Pooling=false";
+        await using var reports = new ContractReports(
+            new DbContextOptionsBuilder<ContractReports>().UseSqlite(database).Options
+        );
+        await reports.Database.EnsureCreatedAsync(Cancelled);
         await StartAsync("beta");
         var alpha = await _rig.StartHostAsync("alpha", First, _fingerprint, services =>
             services.AddPbftProjection<ContractReports>(
@@ -85,11 +90,9 @@ public sealed class CircleHostTests : IAsyncLifetime
                         .MapFields(
                             static (string _, ContractFields fields) => new ContractRow { Cents = fields.Cents }
                         ),
-                options => options.UseSqlite($"Data Source={_rig.PathOf("reports.db")};Pooling=false")
+                options => options.UseSqlite(database)
             )
         );
-        using var scope = alpha.CreateScope();
-        var reports = scope.ServiceProvider.GetRequiredService<ContractReports>();
         using var spans = new ExportedSpans(withHttp: false);
         using var circle = await CircleHostClient.ConnectAsync(_rig.PathOf("alpha"), Cancelled);
 
