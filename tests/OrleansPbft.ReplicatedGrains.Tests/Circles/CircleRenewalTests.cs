@@ -1,0 +1,144 @@
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Concurrency;
+using OrleansPbft.Circles;
+
+namespace OrleansPbft.ReplicatedGrains.Tests;
+
+public sealed class CircleRenewalTests
+{
+    [Private, Alias("Meter")]
+    public interface IMeter : IReplicatedGrain, IGrainWithStringKey
+    {
+        Task Add(int megabytes);
+    }
+
+    [Private, Alias("Meter")]
+    public interface IFineMeter : IReplicatedGrain, IGrainWithStringKey
+    {
+        static IndexName<IFineMeter> ByUse => new("Use");
+
+        [ReadOnly]
+        Task<long> Read();
+    }
+
+    private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task A_renewal_replaces_a_party_and_keys_and_the_former_party_learns_nothing_later()
+    {
+        using var circle = new TestCircle();
+        var agreement = circle.Alpha.Client.GetGrain<IAgreement>("a");
+        await circle.RunAsync(Task.WhenAll(agreement.WithCallId("first").Charge(1), agreement.Store(0, 400, 1000)));
+        var oldNames = await NamesAsync(circle.Alpha);
+        using var newKeys = CircleKeys.Create();
+        var all = circle.Participants("alpha", "gamma");
+        all[0] = all[0] with { Card = newKeys.Card };
+        var next = circle.Charter.Renew(circle.KeysOf("alpha"), all, TestCircle.Program, newKeys: newKeys);
+
+        circle.Alpha.Accept(next, newKeys);
+        var gamma = circle.Start("gamma", charter: next);
+        Assert.Equal(3, await circle.RunAsync(agreement.Charge(2))); // beta has not approved yet
+        Assert.Equal(HostState.Renewing, gamma.Status.State);
+        var displaced = agreement.Charge(4);
+        while (await circle.Alpha.StepAsync(Cancelled)) { }
+        circle.Beta.Accept(next);
+        circle.Guest.Accept(next);
+
+        Assert.Equal(7, await circle.RunAsync(displaced));
+        Assert.Equal(1, await circle.RunAsync(agreement.WithCallId("first").Charge(1)));
+        Assert.Equal(15, await circle.RunAsync(gamma.Client.GetGrain<IAgreement>("a").Charge(8)));
+        Assert.Equal(15, await circle.RunAsync(circle.Guest.Client.GetGrain<IAgreement>("a").Total()));
+        Assert.Equal(HostState.Stopped, circle.Beta.Status.State);
+        Assert.Empty(oldNames.Intersect(await NamesAsync(gamma)));
+        var cell = (await gamma.Channel.ReadRowsAsync("", Cancelled)).Cells[0];
+        Assert.Throws<InvalidDataException>(() => circle.Charter.Open(circle.KeysOf("beta"))!.Cipher!.Open(cell));
+        var restored = circle.Start("alpha", CircleCopy.InMemory(), next, keys: newKeys);
+        Assert.Equal(400_000, await circle.RunAsync(restored.Client.GetGrain<IAgreement>("a").CountBytes()));
+
+        static async Task<IEnumerable<string>> NamesAsync(CircleEngine host) =>
+            (await host.Channel.ReadRowsAsync("", Cancelled)).Cells.Select(static cell => cell.Name);
+    }
+
+    [Fact]
+    public async Task A_renewal_that_a_newcomer_stalls_can_be_withdrawn()
+    {
+        using var circle = new TestCircle();
+        await circle.RunAsync(circle.Alpha.Client.GetGrain<IAgreement>("a").Charge(1));
+        var next = circle.Charter.Renew(
+            circle.KeysOf("alpha"),
+            circle.Participants("alpha", "beta", "gamma"),
+            TestCircle.Program
+        );
+        circle.Alpha.Accept(next);
+        circle.Beta.Accept(next);
+        await circle.SettleAsync();
+        var (channel, keys) = (circle.Guest.Channel, circle.KeysOf("gamma"));
+        await channel.ApproveAsync(channel.Sign(keys, circle.Charter.Terms, next.Terms), Cancelled);
+        await circle.SettleAsync();
+        Assert.Equal(
+            ["gamma"],
+            circle.Alpha.Status.Queue!.Parties.Where(static one => one.IsSilent).Select(static one => one.Name)
+        );
+
+        circle.Start("beta");
+
+        Assert.Equal(3, await circle.RunAsync(circle.Alpha.Client.GetGrain<IAgreement>("a").Charge(2)));
+    }
+
+    [Fact]
+    public async Task New_code_needs_the_upgrade_s_check_and_then_migrates_and_fills_its_index()
+    {
+        using var circle = new TestCircle([typeof(Meter)]);
+        await circle.RunAsync(
+            Task.WhenAll(Enumerable.Range(0, 300).Select(i => circle.Alpha.Client.GetGrain<IMeter>($"{i}").Add(i)))
+        );
+        var (keys, all) = (circle.KeysOf("alpha"), circle.Participants("alpha", "beta"));
+
+        var host = circle.Start("alpha", program: "second", grains: [typeof(FineMeter)]);
+        await circle.SettleAsync();
+        Assert.Contains("but this host runs second", host.Status.Problem);
+        host.Accept(circle.Charter.Renew(keys, all, "second"));
+        await circle.SettleAsync();
+        Assert.Contains("field:Meter.0", host.Status.Problem);
+        var next = circle.Charter.Renew(keys, all, "second", removals: ["field:Meter.0", "hide-past:field:Meter.0"]);
+        host.Accept(next);
+        circle.Start("beta", charter: next, program: "second", grains: [typeof(FineMeter)]);
+        await circle.SettleAsync();
+
+        var found = await circle.RunAsync(
+            host.Client.FindKeysAsync(IFineMeter.ByUse, ValueRange.Equal(299_000L), cancellationToken: Cancelled)
+        );
+        Assert.Equal(["299"], found.Keys);
+        Assert.Equal(7000, await circle.RunAsync(circle.Beta.Client.GetGrain<IFineMeter>("7").Read()));
+    }
+
+    public sealed class Meter : ReplicatedGrain, IMeter
+    {
+        [Id(0)]
+        private int _megabytes;
+
+        public Task Add(int megabytes) => Task.FromResult(_megabytes += megabytes);
+    }
+
+    [Retired(0), AllowRead(GrainData.Keys | GrainData.State)]
+    public sealed class FineMeter([FromKeyedServices("notes")] IReplicatedList<string> notes)
+        : ReplicatedGrain,
+            IFineMeter
+    {
+        [Id(1)]
+        private long _kilobytes;
+
+        [Indexed]
+        public long Use => _kilobytes;
+
+        public Task<long> Read() => Task.FromResult(_kilobytes);
+
+        /// <summary>Its notes make the outcomes of the scan larger than one part.</summary>
+        [Migration(1)]
+        private void Refine([FromField(0)] int megabytes)
+        {
+            _kilobytes = 1000L * megabytes;
+            notes.Add(new('x', 2000));
+        }
+    }
+}
