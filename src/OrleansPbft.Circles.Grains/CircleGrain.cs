@@ -94,6 +94,8 @@ internal sealed partial class CircleGrain(
 
         // A vote replaces the party's earlier one, because a host runs an entry again if its predecessor fails.
         var slot = SlotAt(number);
+        if (basis != State.Head.BasisOf(slot) && Array.Exists(CastOn(slot), one => one.Party == name))
+            return Reply(after); // but one that was delayed must not replace the one that counts
         ChargeTo(slot.Payer);
         Store(slot with { Ballots = [.. slot.Ballots.Where(other => other.Party != name), new(name, basis, outcome)] });
         Note(name, was => was with { LastVoted = Math.Max(was.LastVoted, number), Build = build });
@@ -142,7 +144,7 @@ internal sealed partial class CircleGrain(
         // A newcomer's approval is kept only beside that of a party, or strangers could fill the list.
         noted = noted with { Approvals = [.. noted.Approvals.Where(one => noted.CountApprovals(one.Next) > 0)] };
         var begins = IsApproved(noted, next) && State.Next?.Digest != next.Digest;
-        if (begins && State.IsUploading(Runtime.Timestamp))
+        if (begins ? State.IsUploading(Runtime.Timestamp) : noted.Approvals.SequenceEqual(State.Approvals))
             return Reply(after);
 
         (State, _wakes) = (noted, true);

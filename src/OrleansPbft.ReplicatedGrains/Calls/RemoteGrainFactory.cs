@@ -53,17 +53,31 @@ internal abstract class RemoteGrainFactory : GrainFactoryBase
         }
 
         var token = arguments is [.., CancellationToken last] ? last : CancellationToken.None;
+        var isIdUnused = callId is null && ReachesPrivateGrains;
         try
         {
-            var result = await CallRetry
-                .RunAsync(call.Id, () => SendAsync(call, method, token), Time, token)
-                .ConfigureAwait(false);
+            Func<Task<ReadOnlyMemory<byte>>> attempt = isIdUnused ? AttemptAsync : () => SendAsync(call, method, token);
+            var result = await CallRetry.RunAsync(call.Id, attempt, Time, token).ConfigureAwait(false);
             return method.ReadResult(result.Span, Reader);
         }
         catch (PbftOperationException refusal)
             when (GrainFailure.Rebuild(refusal, Reader, GrainStackTrace) is { } typed)
         {
             throw typed;
+        }
+
+        // A circle's client has made up the id. While no attempt may have run, a failure leaves nothing unknown.
+        async Task<ReadOnlyMemory<byte>> AttemptAsync()
+        {
+            try
+            {
+                return await SendAsync(call, method, token).ConfigureAwait(false);
+            }
+            catch (PbftException failure)
+            {
+                failure.IsFinal |= isIdUnused &= !failure.MayHaveExecuted;
+                throw;
+            }
         }
     }
 

@@ -14,7 +14,7 @@ public sealed class CircleCallTests
     [Fact]
     public async Task The_harbour_runs_in_two_hosts_as_it_does_in_public()
     {
-        Type[] grains = [typeof(Office), typeof(Vessel), typeof(Berth), typeof(Tally), typeof(Logbook)];
+        Type[] grains = [typeof(Office), typeof(Vessel), typeof(Berth), typeof(Tally), typeof(Harbour.Logbook)];
         using var circle = new TestCircle(grains);
         var tester = new ReplicatedGrainTester(grains);
         tester.SignInAs("host@alpha", "clerk");
@@ -52,11 +52,7 @@ public sealed class CircleCallTests
                 string.Join(
                     ' ',
                     (
-                        await client.FindKeysAsync(
-                            IVessel.ByOwner,
-                            ValueRange.Equal("ada"),
-                            cancellationToken: Cancelled
-                        )
+                        await client.FindKeysAsync(IVessel.ByOwner, ValueRange.Of("ada"), cancellationToken: Cancelled)
                     ).Keys
                 ),
                 string.Join(
@@ -165,12 +161,15 @@ public sealed class CircleCallTests
         );
 
         Assert.Equal("host@beta of beta", await DescribeAsync(beta.Client));
-        Assert.Equal("ada@alpha of alpha", await DescribeAsync(alpha.Client.ForUser("ada@alpha", "billing")));
+        Assert.Equal(
+            "ada@alpha of alpha",
+            await DescribeAsync(new UserClient(alpha.Client, new("ada@alpha", ["billing"])))
+        );
         Assert.Equal("web@alpha of alpha", await DescribeAsync(alpha.ClientFor(key.ClientId)));
         foreach (
             var forged in new[]
             {
-                beta.Client.ForUser("ada@alpha", "billing"),
+                new UserClient(beta.Client, new("ada@alpha", ["billing"])),
                 beta.ClientFor(key.ClientId),
                 beta.ClientFor(alpha.Client.Id),
             }

@@ -22,7 +22,7 @@ public sealed class CircleFaultTests
         await circle.SettleAsync();
         Assert.Equal(1, await circle.RunAsync(agreement.Total()));
         await Assert.ThrowsAsync<UnauthorizedAccessException>(() =>
-            circle.RunAsync(circle.Alpha.Client.ForUser("ada@alpha").GetGrain<IAgreement>("a").Total())
+            circle.RunAsync(new UserClient(circle.Alpha.Client, new("ada@alpha", [])).GetGrain<IAgreement>("a").Total())
         );
         circle.Wait(TimeSpan.FromMinutes(2));
         var unknown = await Assert.ThrowsAsync<PbftOutcomeUnknownException>(() => call);
@@ -42,7 +42,7 @@ public sealed class CircleFaultTests
         var differing = agreement.Meddle();
         Task[] after = [agreement.Charge(4), circle.Beta.Client.GetGrain<IAgreement>("a").Charge(8)];
 
-        var failure = await Assert.ThrowsAnyAsync<PbftException>(() => circle.RunAsync(differing));
+        var failure = await Assert.ThrowsAsync<PbftOperationException>(() => circle.RunAsync(differing));
 
         await circle.RunAsync(Task.WhenAll([.. before, .. after]));
         Assert.Matches("These computed different ones: (alpha; beta|beta; alpha)", failure.Message);
@@ -103,17 +103,17 @@ public sealed class CircleFaultTests
     [Fact]
     public async Task A_call_that_hangs_ends_as_unfinished_and_the_next_one_runs()
     {
-        var released = new TaskCompletionSource<string>();
-        using var circle = new TestCircle { Meddling = _ => released.Task.Result };
+        var released = new ManualResetEventSlim();
+        using var circle = new TestCircle { Meddling = _ => $"{released.Wait(Timeout.Infinite)}" };
         await circle.RunAsync(circle.Alpha.Client.GetGrain<IAgreement>("a").Charge(1));
         foreach (var party in circle.Hosts.Keys.ToArray())
             circle.Start(party, callLimit: TimeSpan.FromMilliseconds(200));
 
         var hanging = circle.Alpha.Client.GetGrain<IAgreement>("a").Meddle();
-        var failure = await Assert.ThrowsAnyAsync<PbftException>(() => circle.RunAsync(hanging));
+        var failure = await Assert.ThrowsAsync<PbftOperationException>(() => circle.RunAsync(hanging));
         foreach (var party in circle.Hosts.Keys.ToArray())
             circle.Start(party);
-        released.SetResult("late");
+        released.Set();
 
         Assert.Contains("could not finish the call", failure.Message);
         Assert.Equal(3, await circle.RunAsync(circle.Alpha.Client.GetGrain<IAgreement>("a").Charge(2)));
@@ -139,7 +139,8 @@ public sealed class CircleFaultTests
                     new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously),
                     circle.Hosts[party]
                 );
-                circle.Meddling = _ => entered.TrySetResult() ? new TaskCompletionSource<string>().Task.Result : "";
+                circle.Meddling = _ =>
+                    entered.TrySetResult() ? $"{new ManualResetEventSlim().Wait(Timeout.Infinite)}" : "";
                 _ = host.StepAsync(Cancelled);
                 await entered.Task.WaitAsync(SafetyNet.Limit, Cancelled);
                 circle.Start(party);

@@ -6,16 +6,10 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 
 public sealed class CircleRenewalTests
 {
-    [Private, Alias("Meter")]
+    [Private]
     public interface IMeter : IReplicatedGrain, IGrainWithStringKey
     {
         Task Add(int megabytes);
-    }
-
-    [Private, Alias("Meter")]
-    public interface IFineMeter : IReplicatedGrain, IGrainWithStringKey
-    {
-        static IndexName<IFineMeter> ByUse => new("Use");
 
         [ReadOnly]
         Task<long> Read();
@@ -106,10 +100,14 @@ public sealed class CircleRenewalTests
         await circle.SettleAsync();
 
         var found = await circle.RunAsync(
-            host.Client.FindKeysAsync(IFineMeter.ByUse, ValueRange.Equal(299_000L), cancellationToken: Cancelled)
+            host.Client.FindKeysAsync(
+                new IndexName<IMeter>("Use"),
+                ValueRange.Of(299_000L),
+                cancellationToken: Cancelled
+            )
         );
         Assert.Equal(["299"], found.Keys);
-        Assert.Equal(7000, await circle.RunAsync(circle.Beta.Client.GetGrain<IFineMeter>("7").Read()));
+        Assert.Equal(7000, await circle.RunAsync(circle.Beta.Client.GetGrain<IMeter>("7").Read()));
     }
 
     public sealed class Meter : ReplicatedGrain, IMeter
@@ -118,18 +116,20 @@ public sealed class CircleRenewalTests
         private int _megabytes;
 
         public Task Add(int megabytes) => Task.FromResult(_megabytes += megabytes);
+
+        public Task<long> Read() => Task.FromResult((long)_megabytes);
     }
 
     [Retired(0), AllowRead(GrainData.Keys | GrainData.State)]
-    public sealed class FineMeter([FromKeyedServices("notes")] IReplicatedList<string> notes)
-        : ReplicatedGrain,
-            IFineMeter
+    public sealed class FineMeter([FromKeyedServices("notes")] IReplicatedList<string> notes) : ReplicatedGrain, IMeter
     {
         [Id(1)]
         private long _kilobytes;
 
         [Indexed]
         public long Use => _kilobytes;
+
+        public Task Add(int megabytes) => Task.FromResult(_kilobytes += 1000L * megabytes);
 
         public Task<long> Read() => Task.FromResult(_kilobytes);
 
