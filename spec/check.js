@@ -30,7 +30,7 @@ const ACTIONS = [
 const CIRCLE_INVARIANTS = ["validity", "atMostOnce", "fairness", "secrecy", "finality", "progress"];
 const CIRCLE_WITNESSES = [
   "settled", "ranAhead", "outvoted", "notAgreed", "ranAgain", "settledAfterNotAgreed", "refusedReplay", "refusedRows",
-  "refusedRollback",
+  "refusedRollback", "keptAgreed",
 ];
 
 function fail(message) {

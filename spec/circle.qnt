@@ -20,9 +20,10 @@ module circle {
 
   type Circle = {
     needed: int, liars: Set[int],
-    queue: List[int], settled: History, confirmations: Set[Confirmation], // the cluster's
+    queue: List[int], settled: History, ballots: Set[Confirmation], agreed: Set[Entry], // the cluster's
+    sent: Set[Confirmation], // any of them may arrive again
     hosts: int -> Host,
-    opened: Set[History], // the last outcome of each has been disclosed, or told to a guest
+    opened: Set[History], // the last outcome of each has left a host, with its disclosures
     everSettled: Set[History], // for the invariants only: also what a rollback has undone
     events: Set[str], // for the witnesses only
   }
@@ -79,46 +80,65 @@ module circle {
   pure def acceptRollback(c: Circle, party: int): Circle =
     c.withHost(party, { copy: c.settled, tried: c.settled, promised: c.settled })
 
-  pure def open(c: Circle, party: int): Circle =
-    val known = c.hosts.get(party).copy
-    { ...c, opened: c.opened.union(Set(known)) }
+  /// A ballot can be lost or replaced by an older one, so the host compares the cluster's with its own.
+  pure def confirmAgain(c: Circle, party: int): Circle =
+    val tried = c.hosts.get(party).tried
+    val n = c.settled.length()
+    if (n >= tried.length()) c else c.confirm({ party: party, after: tried.slice(0, n), entry: tried[n] })
+
+  /// A confirmation has only the outcome's digest. The outcome itself, with its disclosures, follows once it is agreed.
+  pure def upload(c: Circle, party: int): Circle =
+    val tried = c.hosts.get(party).tried
+    val ready = c.agreed.map(entry => c.settled.concat([entry])).filter(history => tried.startsWith(history))
+    { ...c, opened: c.opened.union(ready) }
 
   // ---- The cluster
 
-  /// A party has one confirmation for each predecessor and call. Its first one counts.
+  /// A party has one ballot for each waiting call, and its latest confirmation replaces it, unless only the old one counts.
   pure def confirm(c: Circle, new: Confirmation): Circle =
-    val isSecond = c.confirmations.exists(old =>
-      old.party == new.party and old.after == new.after and old.entry.call == new.entry.call
-    )
-    if (isSecond) c else { ...c, confirmations: c.confirmations.union(Set(new)) }
+    val n = new.after.length()
+    val isOutdated = n == c.settled.length() and not(c.isCurrent(new))
+      and c.ballots.exists(old => old.party == new.party and c.isCurrent(old))
+    val others = c.ballots.filter(old => old.party != new.party or old.after.length() != n)
+    if (n < c.settled.length() or n >= c.queue.length() or isOutdated) c
+    else { ...c, ballots: others.union(Set(new)), sent: c.sent.union(Set(new)) }.count()
+
+  pure def isCurrent(c: Circle, one: Confirmation): bool =
+    c.settled.length() < c.queue.length() and one.after == c.settled and one.entry.call == c.queue[c.settled.length()]
 
   pure def record(c: Circle, entry: Entry): Circle =
     val longer = c.settled.concat([entry])
-    { ...c, settled: longer, everSettled: c.everSettled.union(Set(longer)) }
+    { ...c, settled: longer, agreed: Set(), everSettled: c.everSettled.union(Set(longer)) }
 
+  /// Finds the agreed outcome of the oldest waiting call, or fails a call that cannot get one.
+  pure def count(c: Circle): Circle =
+    val cast = c.ballots.filter(one => c.isCurrent(one))
+    def votesFor(entry: Entry): int = cast.filter(one => one.entry == entry).size()
+    val entries = cast.map(one => one.entry)
+    val silent = PARTIES.size() - cast.size()
+    val leading = entries.filter(entry => votesFor(entry) >= c.needed)
+    if (leading != Set()) { ...c, agreed: leading }.note(entries.size() > 1, "outvoted")
+    else if (c.agreed.intersect(entries) != Set()) c.note(true, "keptAgreed")
+    else if (entries != Set() and entries.forall(entry => votesFor(entry) + silent < c.needed))
+      c.record({ call: c.queue[c.settled.length()], outcome: NOT_AGREED }).note(true, "notAgreed")
+    else { ...c, agreed: Set() }
+
+  /// The upload of the agreed outcome arrives. A liar can upload any outcome.
   pure def settle(c: Circle): Circle =
-    if (c.settled.length() >= c.queue.length()) c
-    else
-      val call = c.queue[c.settled.length()]
-      val current = c.confirmations.filter(one => one.after == c.settled and one.entry.call == call)
-      def votesFor(entry: Entry): int = current.filter(one => one.entry == entry).map(one => one.party).size()
-      val entries = current.map(one => one.entry)
-      val silent = PARTIES.exclude(current.map(one => one.party)).size()
-      val agreed = entries.filter(entry => votesFor(entry) >= c.needed)
-      if (agreed != Set())
-        agreed.fold(c, (_, entry) => c.record(entry)
-          .note(true, "settled")
-          .note(entries.size() > 1, "outvoted")
-          .note(entry.outcome == REPEATED, "refusedReplay")
-          .note(c.settled.select(e => e.outcome == NOT_AGREED).length() > 0, "settledAfterNotAgreed"))
-      else if (entries != Set() and entries.forall(entry => votesFor(entry) + silent < c.needed))
-        c.record({ call: call, outcome: NOT_AGREED }).note(true, "notAgreed")
-      else c
+    c.agreed.filter(entry => c.liars != Set() or c.opened.contains(c.settled.concat([entry]))).fold(c, (_, entry) =>
+      c.record(entry)
+        .note(true, "settled")
+        .note(entry.outcome == REPEATED, "refusedReplay")
+        .note(c.settled.select(e => e.outcome == NOT_AGREED).length() > 0, "settledAfterNotAgreed")
+    ).count()
 
   /// A recovery from an older backup. Later calls get the same numbers again, and old confirmations can be replayed.
   pure def rollBack(c: Circle, kept: int): Circle =
     if (kept > c.settled.length()) c
-    else { ...c, settled: c.settled.slice(0, kept), queue: c.queue.slice(0, kept) }
+    else {
+      ...c, settled: c.settled.slice(0, kept), queue: c.queue.slice(0, kept), ballots: Set(), agreed: Set(),
+      everSettled: c.everSettled.union(c.opened),
+    }
 
   // ---- Runs
 
@@ -128,13 +148,13 @@ module circle {
     nondet needed = Set(2, 3).oneOf()
     nondet liars = PARTIES.powerset().filter(some => some.size() < needed).oneOf()
     current' = {
-      needed: needed, liars: liars, queue: [], settled: [], confirmations: Set(),
+      needed: needed, liars: liars, queue: [], settled: [], ballots: Set(), agreed: Set(), sent: Set(),
       hosts: PARTIES.mapBy(_ => { copy: [], tried: [], promised: [] }),
       opened: Set(), everSettled: Set([]), events: Set(),
     }
   }
 
-  /// A liar runs a correct host too, and may confirm anything else before that does.
+  /// A liar runs a correct host too, and may confirm anything else besides.
   pure def lie(c: Circle, liar: int, after: History, outcome: int): Circle =
     if (not(c.liars.contains(liar)) or after.length() >= c.queue.length()) c
     else c.confirm({ party: liar, after: after, entry: { call: c.queue[after.length()], outcome: outcome } })
@@ -147,6 +167,8 @@ module circle {
     nondet readers = PARTIES.powerset().oneOf()
     nondet absent = 0.to(5).oneOf()
     nondet small = 0.to(3).oneOf()
+    nondet late = current.sent.filter(one => one.after.length() >= current.settled.length()).map(one => Set(one))
+      .union(Set(Set())).oneOf()
     val submitted =
       if (current.queue.length() > current.settled.length() + 2) current
       else { ...current, queue: current.queue.append(call) }
@@ -159,10 +181,12 @@ module circle {
       else if (roll == 7) c.follow(party, c.settled.concat([{ call: call, outcome: small }]))
       else if (roll == 8) c.rollBack(small)
       else if (roll < 12) c.acceptRollback(party)
-      else c.open(party)
+      else late.fold(c, (x, one) => x.confirm(one))
     val read = readers.fold(faulted, (x, reader) => x.follow(reader, x.settled))
     val confirmed = PARTIES.exclude(Set(absent)).fold(read, (x, host) => x.tryNext(host))
-    current' = if (small == 0) confirmed else confirmed.settle()
+    val uploaded = readers.fold(confirmed, (x, host) => x.confirmAgain(host).upload(host))
+    val betrayed = if (roll < 8) uploaded.lie(party, uploaded.settled, call) else uploaded
+    current' = if (small == 0) betrayed else betrayed.settle()
   }
 
   // ---- Invariants
@@ -181,8 +205,8 @@ module circle {
   val fairness =
     current.correct().size() < current.needed or current.settled.select(e => e.outcome == NOT_AGREED).length() == 0
 
-  /// Nothing leaves the circle for a call that has not settled.
-  val secrecy = current.opened.subseteq(current.everSettled)
+  /// An outcome that has left a host has settled, or is still the agreed one.
+  val secrecy = current.opened.subseteq(current.everSettled.union(current.agreed.map(e => current.settled.concat([e]))))
 
   /// A host goes back only with its operator's consent.
   val finality = PARTIES.forall(p => current.hosts.get(p).copy.startsWith(current.hosts.get(p).promised))
@@ -192,5 +216,7 @@ module circle {
     val c = current
     def catchUp(x: Circle, p: int): Circle =
       (if (c.settled.startsWith(c.hosts.get(p).copy)) x.follow(p, c.settled) else x.acceptRollback(p)).tryNext(p)
-    c.settled.length() == c.queue.length() or PARTIES.fold(c, catchUp).settle().settled.length() > c.settled.length()
+        .confirmAgain(p)
+    val uploaded = PARTIES.fold(PARTIES.fold(c, catchUp), (x, p) => x.upload(p))
+    c.settled.length() == c.queue.length() or uploaded.settle().settled.length() > c.settled.length()
 }
