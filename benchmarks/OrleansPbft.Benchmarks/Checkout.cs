@@ -31,5 +31,8 @@ internal sealed class Checkout(string name, string folder)
     /// <summary>The silo and load process of the projected grains, compiled against this version.</summary>
     public BuiltProgram Reporting => new($"artifacts/reporting/{name}/OrleansPbft.Reporting.dll");
 
+    /// <summary>The silo, host and load process of the private payments.</summary>
+    public BuiltProgram Parties => new($"artifacts/parties/{name}/OrleansPbft.Parties.dll");
+
     public override string ToString() => name;
 }

@@ -187,6 +187,30 @@ internal static partial class Commands
         );
     }
 
+    private static Command Circle()
+    {
+        var rows = new Argument<CircleRow[]>("rows")
+        {
+            Description = "The rows to measure.",
+            DefaultValueFactory = _ => Enum.GetValues<CircleRow>(),
+        };
+        var size = Positive("--size", "The number of rows that the circle is filled with.", 1_000_000);
+        var schedule = new ScheduleOptions(rounds: 3);
+        var command = Define(
+            "circle",
+            "Private payments of two parties, compared with the same public ones, and a host's memory against its rows.",
+            [schedule.Callers, schedule.RoundCount, .. schedule.Common, size],
+            parsed =>
+                CircleReport.RunAsync(
+                    parsed.GetRequiredValue(rows),
+                    schedule.Read(parsed, Features.None),
+                    parsed.GetValue(size)
+                )
+        );
+        command.Add(rows);
+        return command;
+    }
+
     private static Command Latency()
     {
         var rates = PositiveList(

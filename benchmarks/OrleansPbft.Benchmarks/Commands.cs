@@ -63,6 +63,7 @@ internal static partial class Commands
             Shares(),
             Signed(),
             Sealed(),
+            Circle(),
             Latency(),
             Endurance(),
             EqualWork(),

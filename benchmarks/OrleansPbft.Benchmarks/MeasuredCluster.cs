@@ -217,6 +217,10 @@ internal sealed class MeasuredCluster : FederationRig<Process>, IDisposable
     public async Task<double> BenchAsync(params string[] options) =>
         JsonElement.Parse(await RunAsClientAsync(["bench", .. options])).GetProperty("operationsPerSecond").GetDouble();
 
+    /// <summary>Starts a command of the console that runs until it is stopped, with the client's key.</summary>
+    public Process BeginAsClient(params string[] command) =>
+        _workspace.Start(_checkout.Console.Command(["--config", ClientFolder, .. command]));
+
     /// <summary>Runs a command of the console with the client's key, and returns its JSON.</summary>
     public Task<string> RunAsClientAsync(params string[] command) =>
         RunConsoleAsync(["--config", ClientFolder, "--json", .. command]);

@@ -77,6 +77,9 @@ internal enum Features
     /// <summary>Signed calls reach the relay over HTTP.</summary>
     Http = 1 << 11,
 
+    /// <summary>The grains are private, and a circle of two parties runs them.</summary>
+    Private = 1 << 12,
+
     /// <summary>What the guides prescribe for an application.</summary>
     AsDeployed = Ledger | CallIds | LightClient,
 
@@ -97,6 +100,9 @@ internal sealed record Workload(WorkloadKind Kind, int Callers, long Keys)
 
     /// <summary>The file in the client's folder that has the key of that domain's role authority.</summary>
     public const string AuthorityKey = "authority.pem";
+
+    /// <summary>The party that makes the private calls. Its folder lies beside the client's.</summary>
+    public const string FirstParty = "alpha";
 
     public Features Features { get; init; }
 
