@@ -48,6 +48,9 @@ internal readonly record struct GrainFormat(int Version)
     /// <summary>Work that is tried again keeps its last error, and is listed.</summary>
     public bool ListsRetries => IsFrom(3);
 
+    /// <summary>An outbox request can name the domain that it is for.</summary>
+    public bool AddressesDomains => IsFrom(3);
+
     /// <summary>An import carries failed work.</summary>
     public bool ImportsFailedWork => IsFrom(3);
 

@@ -44,12 +44,16 @@ internal sealed record OutboxRequest(
         )
         {
             Class = c.Of("class"u8, r?.Class, Presence.Optional),
+            Domain = c.Of("domain"u8, r?.Domain, Presence.Optional),
         };
 
     /// <summary>
     /// For a generic class, its full name, which <see cref="Name"/> does not tell.
     /// </summary>
     public string? Class { get; init; }
+
+    /// <summary>The domain that the grain has addressed; null if it has named a member, or asked all.</summary>
+    public string? Domain { get; init; }
 
     public OutboxCallback End(long due, AnswerStatus status, StoredAnswer[] answers) =>
         new(Grain, Key, Callback, due, Position, Id, status, answers) { Origin = Origin };

@@ -247,8 +247,8 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     /// Answers the waiting outbox requests of one type in place of the members, and then calls
     /// <see cref="RunScheduledWork"/>.
     /// </summary>
-    /// <param name="handler">Takes a request and a member name. May throw <see cref="OutboxRefusedException"/>.</param>
-    /// <param name="members">The names of the members that answer. An empty list means all members.</param>
+    /// <param name="handler">Takes a request, and the domain or else the member that it was sent to. May throw <see cref="OutboxRefusedException"/>.</param>
+    /// <param name="members">The names of the members or domains that answer. An empty list means all members.</param>
     /// <returns>How often the handler was called.</returns>
     /// <exception cref="PbftOperationException">
     /// An answer was refused, or a callback or other due work failed.
@@ -267,16 +267,22 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
         ArgumentNullException.ThrowIfNull(members);
         var (typed, calls) = (
             OutboxHandler.Create<TRequest, TAnswer>(
-                (request, context) => Task.FromResult(handler(request, context.Member))
+                (request, context) => Task.FromResult(handler(request, context.Domain ?? context.Member))
             ),
             0
         );
-        foreach (var member in members is [] ? Members : members)
+        foreach (var name in members is [] ? Members : members)
         {
-            OutboxRequest[] waiting;
+            (string Member, OutboxRequest Request)[] waiting;
             lock (_gate)
-                waiting = [.. _first.Outbox.For(member, default).Where(request => request.Name == typed.Name)];
-            foreach (var request in waiting)
+                waiting =
+                [
+                    .. from member in Members.Union([name])
+                    from request in _first.Outbox.For(member, default)
+                    where request.Name == typed.Name && (member == name || request.Domain == name)
+                    select (member, request),
+                ];
+            foreach (var (member, request) in waiting)
             {
                 var answer = typed.RunAsync(
                     request,

@@ -21,7 +21,7 @@ public sealed class Invoice : ReplicatedGrain, IInvoice
 
     public Task Pay(string to, long cents)
     {
-        Outbox.Send("alice", new Payment(Key, to, cents), OnPaid, timeout: TimeSpan.FromHours(1));
+        Outbox.SendToDomain("bank", new Payment(Key, to, cents), OnPaid, timeout: TimeSpan.FromHours(1));
         _status = "paying";
         return Task.CompletedTask;
     }
@@ -73,9 +73,9 @@ public static class Usage
 
     public static async Task Test()
     {
-        var grains = new ReplicatedGrainTester(typeof(Invoice)) { Members = ["alice", "bob", "carol", "dave"] };
-        grains.SignInAs("ada", "accountant");
+        var grains = new ReplicatedGrainTester(typeof(Invoice));
+        grains.SignInAs("ada@bank", "accountant");
         await grains.GetGrain<IInvoice>("17").Pay("bob", 100);
-        grains.AnswerOutbox<Payment, string>((payment, member) => "P1");
+        grains.AnswerOutbox<Payment, string>((payment, domain) => "P1");
     }
 }

@@ -73,10 +73,31 @@ public sealed class GrainOutbox
         TimeSpan? timeout = null
     ) =>
         Members.Contains(member)
-            ? Send([member], needed: 1, request, callback, timeout)
+            ? Add([member], needed: 1, request, callback, timeout)
             : throw new OperationRejectedException(
                 $"There is no member '{member}', only: {string.Join(", ", Members)}."
             );
+
+    /// <summary>
+    /// Sends a request to the member that owns a domain, whose handler finds the domain in
+    /// <see cref="OutboxContext.Domain"/>. Where domains have no members, as in a local cluster or a tester, one member
+    /// handles all of them.
+    /// </summary>
+    /// <param name="domain">A domain, such as <c>bank</c>. In a cluster that lists none, a member's name will also do.</param>
+    /// <param name="request">The request for the member's handler, of up to 16 KiB.</param>
+    /// <param name="callback">Receives the outcome, as for <see cref="Send{TAnswer}"/>.</param>
+    /// <param name="timeout">The positive time after which the request expires, up to ten years; null for no deadline.</param>
+    /// <returns>The id of the request, which stays the same when the member tries again.</returns>
+    /// <exception cref="OperationRejectedException">
+    /// The domain does not exist, its member has left, the <c>FormatVersion</c> is below 3, or as for <see cref="Send{TAnswer}"/>.
+    /// </exception>
+    /// <exception cref="ArgumentNullException">The domain, the request or the callback is null.</exception>
+    public Guid SendToDomain<TAnswer>(
+        string domain,
+        IOutboxRequest<TAnswer> request,
+        Func<OutboxResult<TAnswer>, Task> callback,
+        TimeSpan? timeout = null
+    ) => Add([MemberOf(domain)], needed: 1, request, callback, timeout, domain);
 
     /// <summary>Sends a request to all members, and accepts the first answer that f + 1 of them give.</summary>
     /// <param name="request">
@@ -97,14 +118,41 @@ public sealed class GrainOutbox
         IOutboxRequest<TAnswer> request,
         Func<OutboxResult<TAnswer>, Task> callback,
         TimeSpan timeout
-    ) => Send([.. Members], new ClusterSize(Members.Count).WeakQuorum, request, callback, timeout);
+    ) => Add([.. Members], new ClusterSize(Members.Count).WeakQuorum, request, callback, timeout);
 
-    private Guid Send<TAnswer>(
+    private string MemberOf(string domain)
+    {
+        ArgumentNullException.ThrowIfNull(domain);
+        var transaction = _grain.RequireOpen().Transaction;
+        var authority = transaction.RoleAuthority;
+        GrainMeter.Charge(GrainPrices.StepsPerLookup + domain.Length);
+        if (!transaction.Format.AddressesDomains)
+            throw new OperationRejectedException(
+                $"{nameof(SendToDomain)} needs FormatVersion 3. See 'pbft docs upgrades upgrade-orleanspbft'."
+            );
+        if (!authority.HasDomains && Members.Contains(domain))
+            return domain;
+
+        // A federation without authorities may have imported names, and no member may get another's requests.
+        if (authority.IsEmpty || !transaction.Clients.HasDomain(domain))
+            throw new OperationRejectedException(
+                $"There is no domain '{FailureText.Shorten(domain, 100)}'. Add it to the role authorities. In a test, sign in with one of its names first."
+            );
+        var member = authority.Find(domain)?.Member ?? Members[0];
+        return Members.Contains(member)
+            ? member
+            : throw new OperationRejectedException(
+                $"The domain {domain} belongs to {member}, which is no member of this cluster."
+            );
+    }
+
+    private Guid Add<TAnswer>(
         string[] members,
         int needed,
         IOutboxRequest<TAnswer> request,
         Delegate callback,
-        TimeSpan? timeout
+        TimeSpan? timeout,
+        string? domain = null
     )
     {
         ArgumentNullException.ThrowIfNull(request);
@@ -144,6 +192,7 @@ public sealed class GrainOutbox
             )
             {
                 Class = KnownTypes.NameIfGeneric(type),
+                Domain = domain,
             }
         );
         transaction.Ordered.Effects |= OperationEffects.ChangedOutbox;

@@ -35,6 +35,9 @@ public sealed record OutboxContext
     /// <summary>The name of the member that is asked.</summary>
     public string Member { get; }
 
+    /// <summary>The domain that <see cref="GrainOutbox.SendToDomain"/> has addressed; null for other requests.</summary>
+    public string? Domain { get; init; }
+
     /// <summary>
     /// The number of this attempt, starting at 1. The count starts again when the silo restarts, so 1 does not prove
     /// that there was no earlier attempt.
@@ -101,7 +104,10 @@ internal sealed record OutboxHandler(
             {
                 var answer = await handler(
                     (TRequest)reader.ReadPayload(codecs.Of<TRequest>(), request.Data, "The request")!,
-                    context
+                    context with
+                    {
+                        Domain = request.Domain,
+                    }
                 );
                 return Encode(context.Member, codecs, answer);
             }

@@ -366,6 +366,8 @@ public interface IBuyer : IReplicatedGrain, IGrainWithStringKey
 {
     Task<Guid> Ask(string member, int item);
 
+    Task<Guid> AskDomain(string domain, int item);
+
     Task AskMany(string member, int count);
 
     Task<Guid> AskAll(int item);
@@ -390,6 +392,9 @@ public sealed class Buyer : ReplicatedGrain, IBuyer
         ArgumentOutOfRangeException.ThrowIfNegative(item);
         return Task.FromResult(id);
     }
+
+    public Task<Guid> AskDomain(string domain, int item) =>
+        Task.FromResult(Outbox.SendToDomain(domain, new Quote(item), OnQuote));
 
     public Task AskMany(string member, int count) =>
         Task.WhenAll(Enumerable.Range(0, count).Select(item => Ask(member, item)));
