@@ -44,6 +44,7 @@ internal static class GrainRows
         new(OwnerRows.PeriodsKey, OnImport.Copy),
         new(OwnerRows.GettersKey, OnImport.Rebuild) { FormatVersion = 2 },
         new(FormerOwners.Prefix, OnImport.Copy) { IsByType = true, FormatVersion = 2 },
+        new(OwnerIndex.Prefix, OnImport.Rebuild) { IsByType = true, FormatVersion = 3 },
         new(HistoryStore.Prefix, OnImport.Convert, InQuota.Ignored) { IsByType = true },
         new(HistoryStore.ClassesKey, OnImport.Copy),
         new(HistorySweeper.Prefix, OnImport.Rebuild, InQuota.Ignored) { IsByType = true },

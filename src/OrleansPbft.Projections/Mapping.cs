@@ -23,6 +23,9 @@ internal sealed record MappedChange(
     /// <summary>True if a grain was deleted, a collection cleared or a history erased.</summary>
     public bool IsErasure { get; init; }
 
+    /// <summary>True if all rows of the grain must go, before the other changes are written.</summary>
+    public bool IsHandover { get; init; }
+
     /// <summary>Asks less of the database each time: to store the substitutes, to delete the old rows, and nothing.</summary>
     public MappedChange Refuse(string reason) =>
         Rows is [] ? this with { IsStuck = true, Refusal = $"The old row could not be deleted. {reason}" }
@@ -81,11 +84,25 @@ internal abstract class Mapping(string source, Type rowType, Func<string, byte[]
     public IEnumerable<MappedChange> Map(List<GrainChange> changes, ValueReader reader, long generation)
     {
         HashSet<string> mapped = [];
+        HashSet<string> handedOver = [];
         (string? Key, Guid Hash) grain = default; // the entries of a collection often follow each other
         for (var index = changes.Count - 1; index >= 0; index--)
         {
             var (changedSource, location, value) = changes[index];
-            if (changedSource != source || !mapped.Add(location.Text))
+            if (changedSource != source || handedOver.Contains(location.Grain.Key))
+                continue;
+            if (changes[index].IsHandover)
+            {
+                handedOver.Add(location.Grain.Key);
+                yield return new(this, location, Id: default, Rows: [], Refusal: null)
+                {
+                    IsHandover = true,
+                    IsErasure = true,
+                };
+                continue;
+            }
+
+            if (!mapped.Add(location.Text))
                 continue;
             var id = HashOf(location.Text);
             var (rows, refusal) = TryMap(location.Grain.Key, value, reader);
@@ -114,6 +131,9 @@ internal abstract class Mapping(string source, Type rowType, Func<string, byte[]
     /// <summary>Applies changes of distinct values to the table, in the context's transaction.</summary>
     /// <returns>The changes, with a refusal for each one whose rows the database did not keep exactly.</returns>
     public abstract Task<MappedChange[]> WriteAsync(DbContext database, MappedChange[] changes, CancellationToken stop);
+
+    /// <summary>Deletes all rows of some grains.</summary>
+    public abstract Task DeleteAsync(DbContext database, IEnumerable<string> keys, CancellationToken stop);
 
     /// <summary>Deletes the rows that a complete fill has neither written nor recorded as refused.</summary>
     public abstract Task SweepAsync(

@@ -47,6 +47,7 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
     private PbftClient? _ownClient;
     private volatile Connection? _connection;
     private volatile FinalFailure? _finalFailure;
+    private string?[]? _owners; // as the cluster has last named them
     private long _steps; // that have begun
     private TaskCompletionSource _progressed = NewSignal();
     private TaskCompletionSource _retryRequested = NewSignal();
@@ -204,7 +205,7 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
             var step = Interlocked.Increment(ref _steps);
             try
             {
-                waitedAt = await StepAsync(waitedAt, retryRequested, stoppingToken);
+                waitedAt = await StepOrAdaptAsync(waitedAt, retryRequested, stoppingToken);
                 (failures, Failure, _finalFailure) = (0, null, null);
             }
             catch (DbUpdateConcurrencyException)
@@ -260,6 +261,27 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
         }
     }
 
+    /// <summary>Runs a step. If the client reads as another owner, that counts as another mapping, for which the next step fills.</summary>
+    private async Task<EventPosition?> StepOrAdaptAsync(
+        EventPosition? waitedAt,
+        Task retryRequested,
+        CancellationToken stop
+    )
+    {
+        try
+        {
+            return await StepAsync(waitedAt, retryRequested, stop);
+        }
+        catch (OtherOwnersException)
+        {
+            _owners = await _connection!.CreateReader().GetOwnersAsync(stop);
+            _connection = _connection.For(_owners);
+            _followedCluster = null;
+            Raise(ref _progressed);
+            return null;
+        }
+    }
+
     /// <summary>Begins a fill if one is due. Otherwise applies changes, and waits if there are no more.</summary>
     /// <param name="waitedAt">The result of the previous step.</param>
     /// <returns>The position at which the step has waited for new changes; null if it has not waited.</returns>
@@ -269,7 +291,7 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
         var stored = await _store.LoadAsync(stop);
         if (stored is null || !IsOwn(stored, connection))
         {
-            var reason = stored is null ? "it is new" : "its cluster, its version or a mapping has changed";
+            var reason = stored is null ? "it is new" : "its cluster, its version, a mapping or its owner has changed";
             await BeginFillAsync(connection, stored, reason, areRowsValid: false, stop);
             return null;
         }
@@ -328,7 +350,7 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
         var client = _ownClient ?? FindHostClient();
         if (_definition.PrivateGrain is { } contract && !client.Signer.ReachesPrivateGrains)
             throw PrivateGrainGuard.Refuse(contract);
-        var connection = new Connection(client, _definition.Sources, version);
+        var connection = new Connection(client, _definition.Sources, version) { Owners = _owners };
         _connection = connection;
         Raise(ref _progressed);
         return connection;
@@ -518,7 +540,12 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
             {
                 return await condition(connection);
             }
-            catch (PbftMigrationPendingException)
+            catch (OtherOwnersException)
+            {
+                Raise(ref _retryRequested); // an idle projection has not noticed yet
+                return false;
+            }
+            catch (PbftException pending) when (pending is PbftMigrationPendingException or PbftIndexNotReadyException)
             {
                 return false; // the feed answers again when the scan has ended, and Failure reports the refusal meanwhile
             }
@@ -532,7 +559,16 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
 
     private sealed class Connection(IPbftClient client, string[] sources, MappingVersion version)
     {
-        public MappingVersion Version => version;
+        /// <inheritdoc cref="FeedAnswer{T}.Owners"/>
+        public string?[]? Owners { get; init; }
+
+        public MappingVersion Version =>
+            field ??= Owners is null
+                ? version
+                : version with
+                {
+                    Digest = StoredRecords.DigestOf(string.Join('\0', [version.Digest, .. Owners])),
+                };
 
         /// <summary>The cluster's id; empty for a stand-in in a test.</summary>
         public string Cluster => $"{client.Signer.StateId}";
@@ -543,16 +579,20 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
         public string? Predecessor => client.Signer.Cluster?.RecoveredFrom;
 
         /// <summary>True if this cluster and these mappings have filled the tables.</summary>
-        public bool Matches(ProjectionPosition stored) => stored.Cluster == Cluster && version.Matches(stored);
+        public bool Matches(ProjectionPosition stored) => stored.Cluster == Cluster && Version.Matches(stored);
 
-        public ChangeReader CreateReader() => new(client, sources);
+        public Connection For(string?[]? owners) => new(client, sources, version) { Owners = owners };
+
+        public ChangeReader CreateReader() => new(client, sources) { Owners = Owners };
 
         /// <summary>Returns true if a position refers to changes that the cluster has lost in a restore.</summary>
         public async Task<bool> HasLostAsync(EventPosition position, CancellationToken cancellationToken)
         {
             try
             {
-                await new ChangeReader(client, sources) { Seen = position }.GetLatestAsync(cancellationToken);
+                await new ChangeReader(client, sources) { Seen = position, Owners = Owners }.GetLatestAsync(
+                    cancellationToken
+                );
                 return false;
             }
             catch (LostHistoryException)

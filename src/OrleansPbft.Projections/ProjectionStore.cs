@@ -260,8 +260,14 @@ internal sealed class ProjectionStore(
         }
         catch (Exception failure) when (IsRefusal(failure) && rows is not [])
         {
+            // A handover is never set aside, because a retry could not tell the old rows from the new ones.
+            if (Array.FindAll(rows, static row => row.IsHandover) is [_, ..] handovers)
+                stored = await WriteAsync(stored, handovers, Unmoved(stored, end), stop);
+
             // Clearing a collection also deletes the refusals of its entries, so it comes last.
-            foreach (var part in rows.GroupBy(static row => row.Location.IsClearing))
+            foreach (
+                var part in rows.Where(static row => !row.IsHandover).GroupBy(static row => row.Location.IsClearing)
+            )
                 stored = await SplitAsync(stored, [.. part], Unmoved(stored, end), stop);
             return await WriteAsync(stored, [], end, stop);
         }
@@ -319,7 +325,15 @@ internal sealed class ProjectionStore(
                 written.Clear(); // the transaction may be retried
                 if (Array.Exists(rows, static row => row.IsErasure))
                     defaultFile?.OnErased();
-                foreach (var table in rows.GroupBy(static row => row.Mapping))
+                foreach (var table in rows.Where(static row => row.IsHandover).GroupBy(static row => row.Mapping))
+                    await DeleteGrainsAsync(
+                        database,
+                        next,
+                        table.Key,
+                        [.. table.Select(static row => row.Location.Grain)],
+                        stop
+                    );
+                foreach (var table in rows.Where(static row => !row.IsHandover).GroupBy(static row => row.Mapping))
                     written.AddRange(await table.Key.WriteAsync(database, [.. table], stop));
                 await RecordRefusalsAsync(database, next, written, stop);
             },
@@ -328,6 +342,22 @@ internal sealed class ProjectionStore(
         if (written.Find(static row => row.Refusal is not null) is { Refusal: { } refusal } first)
             log.RowRefused(name, first.Mapping.RowType.Name, first.Location.Grain, stored.RefusedCount, refusal);
         return stored;
+    }
+
+    private async Task DeleteGrainsAsync(
+        DbContext database,
+        ProjectionPosition next,
+        Mapping mapping,
+        GrainPath[] grains,
+        CancellationToken stop
+    )
+    {
+        await mapping.DeleteAsync(database, grains.Select(static grain => grain.Key), stop);
+        var paths = grains.Select(static grain => ToStorable($"{grain}")).ToList();
+        if (next.RefusedCount > 0)
+            next.RefusedCount -= await Refused(database, mapping)
+                .Where(entry => EF.Parameter(paths).Contains(entry.Grain))
+                .ExecuteDeleteAsync(stop);
     }
 
     private async Task RecordRefusalsAsync(

@@ -46,6 +46,12 @@ internal class TableMapping<TRow>(string source, Func<string, byte[], ValueReade
         return [.. kept];
     }
 
+    public override Task DeleteAsync(DbContext database, IEnumerable<string> keys, CancellationToken stop)
+    {
+        var hashes = keys.Select(HashOf).ToList();
+        return Rows(database).Where(row => EF.Parameter(hashes).Contains(row.GrainHash)).ExecuteDeleteAsync(stop);
+    }
+
     public override Task SweepAsync(
         DbContext database,
         long generation,

@@ -32,7 +32,7 @@ public sealed partial class LayerTests
         ("Roles", "History"),
         ("Sealing", ""),
         ("Feed", "Events History Migrations States"),
-        ("Owners", "History Indexes"),
+        ("Owners", "Feed History Indexes"),
         ("Work", "Holds Indexes Migrations Outbox Owners Streams"),
     ];
 

@@ -151,7 +151,12 @@ internal interface IBacklogSource
 /// Null if the caller's earlier answers come from another sequence of batches, such as the one before a restore.
 /// </param>
 internal sealed record FeedAnswer<T>(EventPosition Latest, T? Content)
-    where T : class;
+    where T : class
+{
+    /// <summary>For each source, the owners to whose grains the answer is limited, or else null. Null if none is limited.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string?[]? Owners { get; init; }
+}
 
 /// <summary>
 /// A part of a grain's fields, of a state or of a collection entry, as the grain's class reads that value now. The
@@ -167,7 +172,8 @@ internal sealed record ValuePart(byte[]? Bytes, int Length, string? Digest, stri
 /// <param name="Values">
 /// A sequence of MessagePack items. Each key of the replicated state (a string) is followed by a pair for each source
 /// that includes the key: the source's index, and the value. A value is binary, nil if it does not exist, a string with
-/// the reason if it cannot be read, or true if it must be fetched as <see cref="ValuePart"/>s.
+/// the reason if it cannot be read, or true if it must be fetched as <see cref="ValuePart"/>s. A handover of a grain is a
+/// key without pairs.
 /// </param>
 /// <param name="Position">The position after which the next page starts.</param>
 /// <param name="IsExpired">True if the requested changes are no longer kept.</param>

@@ -27,6 +27,9 @@ internal readonly record struct GrainFormat(int Version)
     /// <summary>The change feed has the entries of histories.</summary>
     public bool FeedsHistory => IsFrom(2);
 
+    /// <summary>The change feed serves owners: it reports who gains or loses a grain, and each owner's grains are indexed.</summary>
+    public bool FeedsOwners => IsFrom(3);
+
     /// <summary>The change feed has the states that still have their defaults.</summary>
     public bool FeedsDefaults => IsFrom(2);
 

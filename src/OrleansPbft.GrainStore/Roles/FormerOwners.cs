@@ -1,5 +1,3 @@
-using System.Text;
-
 namespace OrleansPbft.GrainStore;
 
 /// <summary>The owners of the deleted grains whose key a later grain has taken.</summary>
@@ -30,5 +28,5 @@ internal readonly struct FormerOwners(ServiceState state, string prefix)
 
     public void Delete() => state.DeletePrefix(prefix);
 
-    private string KeyOf(string owner) => prefix + Digest.Of(Encoding.UTF8.GetBytes(owner)).ToHex()[..32];
+    private string KeyOf(string owner) => prefix + OwnerRows.DigestOf(owner);
 }

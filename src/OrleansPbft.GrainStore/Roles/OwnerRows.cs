@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text;
 
 namespace OrleansPbft.GrainStore;
 
@@ -67,6 +68,13 @@ internal class OwnerRows(ServiceState state)
     public static bool Matches(string? owner, ClientInfo? client) =>
         client is not null && (owner is ['@', .. var domain] ? domain == client.Domain : owner == client.Name);
 
+    /// <summary>Lists the owners that a client matches.</summary>
+    public static string[] NamesOf(ClientInfo client) =>
+        Array.FindAll([client.Name, $"@{client.Domain}"], name => Matches(name, client));
+
+    /// <summary>Stands for an owner in the keys of rows.</summary>
+    public static string DigestOf(string owner) => Digest.Of(Encoding.UTF8.GetBytes(owner)).ToHex()[..32];
+
     protected ServiceState State => state;
 
     public StoredOwners? Find(ClassPeriod grain, string key) =>
@@ -98,6 +106,6 @@ internal class OwnerRows(ServiceState state)
             state.DeletePrefix(former);
     }
 
-    private static string PrefixOf(string kind, ClassPeriod grain) =>
+    protected static string PrefixOf(string kind, ClassPeriod grain) =>
         string.Create(CultureInfo.InvariantCulture, $"{kind}{grain.Grain}/{grain.Period}/");
 }

@@ -21,7 +21,7 @@ internal sealed record IndexDrop(string Grain, string Key, string Name, long Due
     public override string Describe() => "removal of the index";
 }
 
-/// <summary>The scan that computes the owners of the grains that predate their getter. Its prefix has the <see cref="OwnersGetter.Id"/>.</summary>
+/// <summary>The scan that computes the owners of the grains that predate their getter. Its prefix has the <see cref="OwnersGetter.Id"/>. Scans with another prefix fill an <see cref="OwnerIndex"/>.</summary>
 /// <remarks>Unlike the fill of an index, it goes on while the state is full, because no owner could read otherwise.</remarks>
 internal sealed record OwnerFill(string Grain, string Key, string Name, long Due) : GrainScan(Grain, Key, Name, Due)
 {

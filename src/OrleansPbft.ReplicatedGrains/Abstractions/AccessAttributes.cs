@@ -103,8 +103,8 @@ public sealed class AllowReadAttribute(GrainData data) : Attribute
 
     /// <summary>
     /// True to restrict a client to the grains that it owns (see <see cref="ReplicatedGrain.Owners"/>), and to the
-    /// streams whose key is its name, or an <c>@</c> and its domain. The attribute then does not allow listing keys,
-    /// watching all grains or following their changes.
+    /// streams whose key is its name, or an <c>@</c> and its domain. The attribute then does not allow listing keys or
+    /// watching all grains, and a projection gets only the client's own grains.
     /// </summary>
     public bool OwnerOnly { get; set; }
 

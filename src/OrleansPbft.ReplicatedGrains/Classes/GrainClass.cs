@@ -200,12 +200,6 @@ internal sealed class GrainClass
     /// <summary>True if changes to this class's grains are logged in the <see cref="ChangeFeed"/>.</summary>
     public bool IsFed => Array.Exists(_readers, static rule => rule.Data.HasFlag(GrainData.Changes));
 
-    /// <summary>True if the entries of its histories are logged there too, from FormatVersion 2 on.</summary>
-    public bool FeedsHistory =>
-        IsFed
-        && History is not null
-        && Array.Exists(_readers, static rule => !rule.OwnerOnly && rule.Data.HasFlag(GrainData.History));
-
     /// <summary>The methods with their access rules, sorted by name.</summary>
     public (GrainMethod Method, AccessRule Rule)[] Methods { get; }
 
@@ -291,6 +285,20 @@ internal sealed class GrainClass
     /// <param name="isOwner">True if the client owns the data. For a grain, ask the <see cref="OwnerStore"/>.</param>
     public bool AllowsRead(GrainData data, ClientInfo? client, bool isOwner) =>
         _readers.Any(rule => rule.Allows(data, client, isOwner));
+
+    /// <summary>True if owners may follow the changes of their own grains.</summary>
+    public bool FeedsOwners(GrainFormat format) =>
+        format.FeedsOwners
+        && Array.Exists(_readers, static rule => rule.OwnerOnly && rule.Data.HasFlag(GrainData.Changes));
+
+    /// <summary>True if the entries of its histories are logged in the <see cref="ChangeFeed"/>.</summary>
+    public bool FeedsHistory(GrainFormat format) =>
+        format.FeedsHistory
+        && IsFed
+        && History is not null
+        && Array.Exists(_readers, rule =>
+            rule.Data.HasFlag(GrainData.History) && (!rule.OwnerOnly || FeedsOwners(format))
+        );
 
     /// <summary>
     /// True if <see cref="AllowSubscribersAttribute"/> lets another grain class receive the stream items that this

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Collections.Frozen;
 using System.Text;
 using Microsoft.Extensions.DependencyInjection;
@@ -8,6 +9,7 @@ namespace OrleansPbft.ReplicatedGrains;
 internal sealed class GrainClasses
 {
     private readonly GrainClass[] _all;
+    private readonly ConcurrentDictionary<GrainFormat, byte[][]> _fedHistories = [];
     private readonly FrozenDictionary<string, GrainClass> _byName;
     private readonly ILookup<string, GrainClass> _byBaseInterface;
 
@@ -55,12 +57,17 @@ internal sealed class GrainClasses
         ];
 
     /// <summary>Like <see cref="FedPrefixes"/>, for the entries of histories.</summary>
-    public byte[][] FedHistoryPrefixes =>
-        field ??= [
-            .. from grain in _all
-            where grain.FeedsHistory
-            select Encoding.UTF8.GetBytes($"{ValueLocation.HistoryEntries}{grain.Name}/"),
-        ];
+    public byte[][] FedHistoryPrefixes(GrainFormat format) =>
+        _fedHistories.GetOrAdd(
+            format,
+            static (known, all) =>
+                [
+                    .. from grain in all
+                    where grain.FeedsHistory(known)
+                    select Encoding.UTF8.GetBytes($"{ValueLocation.HistoryEntries}{grain.Name}/"),
+                ],
+            _all
+        );
 
     /// <summary>
     /// The names of the grain types whose code runs without limits, because their assembly is not woven.

@@ -10,6 +10,9 @@ internal sealed record ValueSource(GrainClass Grain, GrainFacet? Facet)
     /// <summary>Null unless the source is the history. Then these are the members whose versions its reader keeps.</summary>
     public string[]? Versioned { get; init; }
 
+    /// <summary>The right that the reader has only for its own grains; null if it may read all of this source.</summary>
+    public GrainData? OwnerOnly { get; init; }
+
     public bool IsHistory => Versioned is not null;
 
     public string Member => IsHistory ? History : Facet?.Member ?? GrainRecord.Fields;

@@ -4,7 +4,14 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>The current value of a grain's fields, of a state or of a collection entry.</summary>
 /// <param name="Source">One of the sources of the <see cref="ChangeReader"/>.</param>
-internal sealed record GrainChange(string Source, ValueLocation Location, FeedValue Value);
+internal sealed record GrainChange(string Source, ValueLocation Location, FeedValue Value)
+{
+    /// <summary>True if all earlier values of the grain are void. Those that the reader may still see follow.</summary>
+    public bool IsHandover { get; init; }
+}
+
+/// <summary>The rights or the name of a <see cref="ChangeReader"/>'s client differ from its <see cref="ChangeReader.Owners"/>.</summary>
+internal sealed class OtherOwnersException() : Exception("The reader gets the changes of other grains than before.");
 
 /// <summary>The cluster has lost changes that a <see cref="ChangeReader"/> has seen.</summary>
 internal sealed class LostHistoryException() : Exception("The cluster was restored to an earlier state.");
@@ -16,7 +23,11 @@ internal sealed class LostHistoryException() : Exception("The cluster was restor
 /// </param>
 internal sealed class ChangeReader(IPbftClient client, string[] sources)
 {
+    /// <summary>If the grains that one page hands over are larger, a fill copies them, which needs no more memory.</summary>
+    private const int MaxHandoverBytes = 16 << 20;
+
     private readonly GrainClient _grains = new(client);
+    private EventPosition? _tooLargeAfter;
 
     // Where the feed ended when each value that did not fit into its page was fetched.
     private readonly Dictionary<(string Source, string Key), EventPosition> _fetchedAt = [];
@@ -32,6 +43,9 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
     /// </summary>
     public EventPosition? Seen { get; set; }
 
+    /// <summary>The <see cref="FeedAnswer{T}.Owners"/> of all sources. An answer with others throws an <see cref="OtherOwnersException"/>.</summary>
+    public string?[]? Owners { get; init; }
+
     /// <summary>True if the client will never get an answer again.</summary>
     public bool IsClosed => client.Signer is PbftClient { IsClosed: true };
 
@@ -39,33 +53,72 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
     public async Task<EventPosition> GetLatestAsync(CancellationToken cancellationToken) =>
         (await AskAsync<ChangePage>(GrainCall.ReadChanges(sources, Seen, after: null), cancellationToken)).Position;
 
-    /// <summary>Reads the next changes. Returns null if they are no longer kept.</summary>
+    /// <summary>Asks which <see cref="Owners"/> the client has now.</summary>
+    public async Task<string?[]?> GetOwnersAsync(CancellationToken cancellationToken) =>
+        (
+            await SendAsync<FeedAnswer<ChangePage>>(
+                GrainCall.ReadChanges(sources, seen: null, after: null),
+                cancellationToken
+            )
+        ).Owners;
+
+    /// <summary>Reads the next changes. Returns null if they are no longer kept, or only a fill can bring them.</summary>
     public async Task<(List<GrainChange> Changes, EventPosition Position)?> ReadAsync(
         EventPosition after,
         CancellationToken cancellationToken
     )
     {
         var page = await AskAsync<ChangePage>(GrainCall.ReadChanges(sources, Seen, after), cancellationToken);
-        return page.IsExpired
-            ? null
-            : (await CompleteAsync(page.Values, page.Position, cancellationToken), page.Position);
+        if (page.IsExpired || after == _tooLargeAfter)
+            return null;
+        List<GrainPath> handedOver = [];
+        var changes = await CompleteAsync(page.Values, page.Position, handedOver, cancellationToken);
+        var bytes = 0L;
+        foreach (var grain in handedOver)
+        {
+            changes.AddRange(
+                from source in sources
+                where GrainPath.Parse(source)!.Value.Name == grain.Name
+                select new GrainChange(source, ValueLocation.Parse($"{grain}"), default) { IsHandover = true }
+            );
+            for (var next = ""; next is not null; )
+            {
+                if (bytes > MaxHandoverBytes)
+                {
+                    _tooLargeAfter = after;
+                    return null;
+                }
+
+                (var values, next) = await ScanAsync(next, cancellationToken, grain);
+                bytes += values.Sum(static change =>
+                    (long)change.Location.Text.Length + (change.Value.Bytes?.Length ?? 0)
+                );
+                changes.AddRange(values);
+            }
+        }
+
+        return (changes, page.Position);
     }
 
     /// <summary>Reads the next page of existing values, with its <see cref="ScanPage.Next"/>.</summary>
     public async Task<(List<GrainChange> Changes, string? Next)> ScanAsync(
         string after,
-        CancellationToken cancellationToken
+        CancellationToken cancellationToken,
+        GrainPath? only = null
     )
     {
-        var page = await AskAsync<ScanPage>(GrainCall.ScanValues(sources, Seen, after), cancellationToken);
-        return (await CompleteAsync(page.Values, end: null, cancellationToken), page.Next);
+        var page = await AskAsync<ScanPage>(
+            GrainCall.ScanValues(sources, Seen, after, only?.ToString()),
+            cancellationToken
+        );
+        return (await CompleteAsync(page.Values, end: null, handedOver: [], cancellationToken), page.Next);
     }
 
     /// <summary>Reads the time before which the entries of a history have expired; null if they never expire.</summary>
     public async Task<DateTimeOffset?> ReadHorizonAsync(string source, CancellationToken cancellationToken)
     {
         var call = GrainCall.ReadValue(source, Seen, HistoryFeed.HorizonKey, offset: 0, digest: null);
-        return (await AskAsync<ValuePart>(call, cancellationToken)).Bytes is { } json
+        return (await AskAsync<ValuePart>(call, cancellationToken, source)).Bytes is { } json
             ? HistoryJson.Decode<DateTimeOffset>(json)
             : null;
     }
@@ -82,7 +135,7 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
         var whole = await ValueParts.ReadAsync(
             (offset, digest, stop) =>
                 GrainCall.ReadValue(source, Seen, location.Text, offset, digest) is var call && digest is null
-                    ? AskAsync<ValuePart>(call, stop)
+                    ? AskAsync<ValuePart>(call, stop, source)
                     : SendAsync<ValuePart>(call, stop),
             cancellationToken
         );
@@ -96,10 +149,17 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
     private Task<T> SendAsync<T>(GrainCall call, CancellationToken cancellationToken) =>
         GrainFailure.RethrowAsync(_grains.ReadAsync<T>(call, cancellationToken), Values);
 
-    private async Task<T> AskAsync<T>(GrainCall call, CancellationToken cancellationToken)
+    /// <param name="source">The only source that the call names; null if it names all.</param>
+    private async Task<T> AskAsync<T>(GrainCall call, CancellationToken cancellationToken, string? source = null)
         where T : class
     {
         var answer = await SendAsync<FeedAnswer<T>>(call, cancellationToken);
+        if (
+            source is null
+                ? !(answer.Owners ?? []).SequenceEqual(Owners ?? [])
+                : answer.Owners?[0] != Owners?[Array.IndexOf(sources, source)]
+        )
+            throw new OtherOwnersException();
         var content = answer.Content ?? throw new LostHistoryException();
         Seen = answer.Latest;
         return content;
@@ -113,10 +173,11 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
     private async Task<List<GrainChange>> CompleteAsync(
         byte[] values,
         EventPosition? end,
+        List<GrainPath> handedOver,
         CancellationToken cancellationToken
     )
     {
-        var changes = Decode(values, out var missing);
+        var changes = Decode(values, handedOver, out var missing);
         foreach (var (source, location) in missing)
         {
             if (_fetchedAt.TryGetValue((source, location.Text), out var fetchedAt) && fetchedAt >= end)
@@ -129,7 +190,11 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
     }
 
     /// <summary>Decodes the format of <see cref="ChangePage.Values"/>.</summary>
-    private List<GrainChange> Decode(byte[] values, out List<(string Source, ValueLocation Location)> missing)
+    private List<GrainChange> Decode(
+        byte[] values,
+        List<GrainPath> handedOver,
+        out List<(string Source, ValueLocation Location)> missing
+    )
     {
         List<GrainChange> changes = [];
         missing = [];
@@ -137,6 +202,8 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
         while (!reader.End)
         {
             var location = ValueLocation.Parse(reader.ReadString()!);
+            if (location.Text.StartsWith(ChangeFeed.Handover, StringComparison.Ordinal))
+                handedOver.Add(GrainPath.Parse(location.Text[ChangeFeed.Handover.Length..])!.Value);
             while (!reader.End && reader.NextMessagePackType == MessagePackType.Integer)
             {
                 var source = sources[reader.ReadInt32()];

@@ -28,8 +28,7 @@ internal sealed class OwnerStore(ServiceState state, GrainClasses classes, Grain
                 : [];
         if (stored.Former is not { } id)
             return present;
-        string[] names = [client!.Name, $"@{client.Domain}"];
-        return [.. names.Where(name => Matches(name, client)).SelectMany(FormerOf(grain, key!, id).Find), .. present];
+        return [.. NamesOf(client!).SelectMany(FormerOf(grain, key!, id).Find), .. present];
     }
 
     /// <summary>True if the client might be admitted as an owner once the scan has ended. This tells nothing of any one grain.</summary>
@@ -69,7 +68,31 @@ internal sealed class OwnerStore(ServiceState state, GrainClasses classes, Grain
 
     public StoredOwners? Find(GrainClass grain, string key) => Find(PeriodOf(grain), key);
 
-    public void Set(GrainClass grain, string key, StoredOwners? owners) => Set(PeriodOf(grain), key, owners);
+    /// <summary>Replaces a grain's row, and updates the class's <see cref="OwnerIndex"/>.</summary>
+    /// <returns>How many characters the index has stored.</returns>
+    public int Replace(GrainClass grain, string key, StoredOwners? before, StoredOwners? after)
+    {
+        Set(PeriodOf(grain), key, after);
+        if (FindIndex(grain) is not { } index)
+            return 0;
+        foreach (var lost in NamesIn(before).Except(NamesIn(after)))
+        {
+            if (after?.Former is not { } id || FormerOf(grain, key, id).Find(lost) is [])
+                index.Remove(DigestOf(lost), key);
+        }
+
+        return NamesIn(after).Except(NamesIn(before)).Sum(gained => index.Add(DigestOf(gained), key));
+    }
+
+    public static IEnumerable<string> NamesIn(StoredOwners? owners) => (owners?.Current ?? []).OfType<string>();
+
+    /// <summary>True if a class must have an <see cref="OwnerIndex"/>. Without an override, an owner has only the grain of its name.</summary>
+    public bool IsIndexed(GrainClass grain) => grain.NamesOwners && grain.FeedsOwners(format);
+
+    public OwnerIndex? FindIndex(GrainClass grain) => IsIndexed(grain) ? OwnerIndex.Find(State, grain.Name) : null;
+
+    /// <summary>Returns the prefix of a class's rows of one kind.</summary>
+    public string PrefixOf(string kind, GrainClass grain) => PrefixOf(kind, PeriodOf(grain));
 
     public FormerOwners FormerOf(GrainClass grain, string key, long id) => FormerOf(PeriodOf(grain), key, id);
 

@@ -13,6 +13,12 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes, Grain
 {
     public const string Log = "~changes";
 
+    /// <summary>Takes the place of a member in <see cref="Invalidate"/>, for all readers that get only their own grains.</summary>
+    public const string Owned = "$owned";
+
+    /// <summary>Precedes a grain's path in the key of an entry that <see cref="RecordHandover"/> appends, and in a page.</summary>
+    public const string Handover = OwnerRows.Prefix;
+
     /// <summary>FormatVersion 1 has fed no state that has its default, so raising the version fills all tables again.</summary>
     private const string Defaults = "$defaults";
 
@@ -28,7 +34,13 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes, Grain
             :
             [
                 .. classes.Fed.Select(static name => $"{name}/{Defaults}"),
-                .. from grain in classes.All where grain.FeedsHistory select $"{grain.Name}/{ValueSource.History}",
+                .. from grain in classes.All
+                where grain.FeedsHistory(format)
+                select $"{grain.Name}/{ValueSource.History}",
+                // Another getter changes the owners of all grains at once.
+                .. from grain in classes.All
+                where grain.FeedsOwners(format)
+                select $"{grain.Name}/{Owned}/{(grain.NamesOwners ? grain.OwnersCode : "")}",
             ];
 
     /// <summary>
@@ -51,7 +63,7 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes, Grain
         {
             var grain = classes.Get(added[0]);
             var members = grain.Facets.Select(static facet => facet.Member).Append(GrainRecord.Fields);
-            Invalidate(grain, added is [_, ValueSource.History] ? [ValueSource.History] : members, operation);
+            Invalidate(grain, added[1..] is [ValueSource.History or Owned, ..] ? [added[1]] : members, operation);
         }
     }
 
@@ -87,17 +99,21 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes, Grain
         Append(ServiceState.KeysIn(changes).Concat(cleared).Distinct(), operation);
     }
 
-    private void Append(IEnumerable<string> locations, GrainOperation operation)
+    /// <summary>Makes the projections of some owners drop all rows of a grain, and copy again what they may read of it.</summary>
+    public void RecordHandover(GrainPath grain, IReadOnlyCollection<string> owners, GrainOperation operation)
+    {
+        if (owners.Count == 0)
+            return;
+        var digests = string.Join(',', owners.Select(OwnerRows.DigestOf).Order(StringComparer.Ordinal));
+        GrainMeter.Charge(GrainPrices.StepsPerFeedEntry + grain.Key.Length + digests.Length);
+        Append([Handover + grain], operation, digests);
+    }
+
+    private void Append(IEnumerable<string> locations, GrainOperation operation, string name = "")
     {
         foreach (var location in locations)
             _log.Append(
-                new(
-                    operation.NextPosition(),
-                    operation.Context.Timestamp.Microseconds,
-                    location,
-                    Name: "",
-                    Payload.Null
-                ),
+                new(operation.NextPosition(), operation.Context.Timestamp.Microseconds, location, name, Payload.Null),
                 operation.Topics,
                 isReadByKey: false
             );
@@ -105,7 +121,7 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes, Grain
 
     private RowChange[] FedChangesSince(Savepoint savepoint, bool withHistory) =>
         Array.FindAll(state.ChangesSince(savepoint), change =>
-            IsBelow(classes.FedPrefixes, change) || (withHistory && IsBelow(classes.FedHistoryPrefixes, change))
+            IsBelow(classes.FedPrefixes, change) || (withHistory && IsBelow(classes.FedHistoryPrefixes(format), change))
         );
 
     private static bool IsBelow(byte[][] prefixes, RowChange change)

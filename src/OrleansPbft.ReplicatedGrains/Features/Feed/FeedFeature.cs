@@ -14,8 +14,7 @@ internal sealed class FeedFeature : CallFeature
     {
         // A removal hides values in old entries, and a member whose versions are kept may be gone.
         if (
-            grain.FeedsHistory
-            && call.Format.FeedsHistory
+            grain.FeedsHistory(call.Format)
             && (members is not [] || new RemovalTimes(call.State).Of(grain.Name) is not [])
         )
             members = [.. members, ValueSource.History];
@@ -26,8 +25,10 @@ internal sealed class FeedFeature : CallFeature
     public override byte[]? TryAnswer(BuiltInCall call) =>
         call.Name switch
         {
-            nameof(GrainCall.ReadChanges) => AskFeed(call, feed => feed.ReadChanges(call.Argument<EventPosition?>(2))),
-            nameof(GrainCall.ScanValues) => AskFeed(call, feed => feed.Scan(call.Required<string>(2))),
+            nameof(GrainCall.ReadChanges) => AskFeed(OpenFeed(call, flag: 3), call, feed =>
+                feed.ReadChanges(call.Argument<EventPosition?>(2))
+            ),
+            nameof(GrainCall.ScanValues) => Scan(call),
             nameof(GrainCall.ReadValue) => ReadValue(call),
             // Anybody may learn the feed's position, but not the keys in it.
             not nameof(GrainCall.ReadEvents) when EventFeature.SourceOf(call) is (ChangeFeed.Log, _) =>
@@ -41,36 +42,56 @@ internal sealed class FeedFeature : CallFeature
             ? new(call.State, call.Classes, call.Format)
             : null;
 
-    private static byte[] AskFeed<T>(BuiltInCall call, Func<FeedQuery, T> read)
-        where T : class => ServiceJson.Encode(OpenFeed(call).Answer(call.Argument<EventPosition?>(1), read));
+    private static byte[] AskFeed<T>(FeedQuery feed, BuiltInCall call, Func<FeedQuery, T> read)
+        where T : class => ServiceJson.Encode(feed.Answer(call.Argument<EventPosition?>(1), read));
+
+    private static byte[] Scan(BuiltInCall call)
+    {
+        var only = call.IsSet(3) ? GrainPath.Parse(call.Argument<string?>(4) ?? "") : null;
+        return AskFeed(OpenFeed(call, flag: 3), call, feed => feed.Scan(call.Required<string>(2), only));
+    }
 
     private static byte[] ReadValue(BuiltInCall call)
     {
         var (key, offset) = (call.Required<string>(2), call.Argument<int>(3));
         return call.Argument<string?>(4) is { } digest
-            ? ServiceJson.Encode(OpenFeed(call).ReadFurtherPart(key, offset, digest))
-            : AskFeed(call, feed => feed.ReadPart(key, offset));
+            ? ServiceJson.Encode(OpenFeed(call, flag: 5).ReadFurtherPart(key, offset, digest))
+            : AskFeed(OpenFeed(call, flag: 5), call, feed => feed.ReadPart(key, offset));
     }
 
-    private static FeedQuery OpenFeed(BuiltInCall call)
+    /// <param name="flag">The argument with which a reader accepts only its own grains. Those of 1.0.0 would take them for all.</param>
+    private static FeedQuery OpenFeed(BuiltInCall call, int flag)
     {
+        var acceptsOwned = call.IsSet(flag);
         // Without duplicates, the program limits the number of sources. Those of histories are charged for.
         var sources = call.Required<string[]>(0)
             .Distinct()
-            .Select(source => RequireSource(call, GrainPath.Parse(source ?? "") ?? throw call.Malformed(0)));
+            .Select(source =>
+                RequireSource(call, GrainPath.Parse(source ?? "") ?? throw call.Malformed(0), acceptsOwned)
+            );
         return new(call.Transaction, [.. sources]);
     }
 
-    private static ValueSource RequireSource(BuiltInCall call, GrainPath source)
+    private static ValueSource RequireSource(BuiltInCall call, GrainPath source, bool acceptsOwned)
     {
         var (name, member) = source;
-        var grain = call.RequireReadable(call.Transaction.Classes.Get(name), GrainData.Changes, key: null);
+        var grain = call.Transaction.Classes.Get(name);
+        var limit = OwnedFeed.RequireReadable(call, grain, GrainData.Changes, acceptsOwned);
         if (grain.Name == name && member.Split(':', 2) is [ValueSource.History, .. var versioned])
-            return HistoryFeed.RequireSource(call, grain, versioned is [var list] ? list.Split(',') : []);
+        {
+            var history = HistoryFeed.RequireSource(
+                call,
+                grain,
+                versioned is [var list] ? list.Split(',') : [],
+                acceptsOwned
+            );
+            return history with { OwnerOnly = history.OwnerOnly ?? limit };
+        }
+
         var found = Array.Find(grain.Facets, facet => facet.Member == member);
         var hasFields = grain.Fields.Members.Members is not [];
         if (grain.Name == name && (found is not null || (member == GrainRecord.Fields && hasFields)))
-            return new(grain, found);
+            return new(grain, found) { OwnerOnly = limit };
         var existing = grain
             .Facets.Select(static facet => $"the {(facet.IsCollection ? "collection" : "state")} '{facet.Name}'")
             .Concat(hasFields ? ["its own fields, for MapFields"] : []);

@@ -19,6 +19,7 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
     private readonly EventLog _log = new(transaction.State, ChangeFeed.Log);
     private readonly StateView _view = new(transaction, nameof(GrainCall.ReadChanges));
     private readonly Dictionary<GrainClass, HistoryFeed> _histories = [];
+    private readonly OwnedFeed _owned = new(transaction);
     private readonly CallBudget _budget = CallBudget.Current!;
 
     /// <summary>
@@ -53,8 +54,9 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
                 );
         }
 
+        var owners = _owned.Describe(sources);
         var isForeign = seen is { } position && _log.FindRefusal(key: null, position) is { IsForeign: true };
-        return new(_log.Latest, isForeign ? null : read(this));
+        return new(_log.Latest, isForeign ? null : read(this)) { Owners = owners };
     }
 
     /// <inheritdoc cref="GrainCall.ReadChanges"/>
@@ -69,7 +71,7 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
             var key = change.Key;
             if (Invalidates(key))
                 return new([], _log.Latest, IsExpired: true);
-            for (var location = Locate(key); location is not null && listed.Add(location.Text); )
+            for (var location = LocateChange(change, page, listed); location is not null && listed.Add(location.Text); )
             {
                 GrainMeter.Charge(GrainPrices.StepsPerLookup);
                 Add(page, location, transaction.State.FindBytes(location.Text));
@@ -84,19 +86,20 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
     }
 
     /// <inheritdoc cref="GrainCall.ScanValues"/>
-    public ScanPage Scan(string after)
+    public ScanPage Scan(string after, GrainPath? only = null)
     {
         using var page = MessagePackBuffer.Rent();
-        foreach (var prefix in sources.SelectMany(PrefixesOf).Distinct().Order(StringComparer.Ordinal))
+        var scanned = Array.FindAll(sources, source => only is null || source.Grain.Name == only.Value.Name);
+        foreach (var prefix in scanned.SelectMany(PrefixesOf).Distinct().Order(StringComparer.Ordinal))
         {
             var isResumed = after.StartsWith(prefix, StringComparison.Ordinal);
             if (!isResumed && string.CompareOrdinal(prefix, after) < 0)
                 continue;
             var from = isResumed ? after[prefix.Length..] + '\0' : "";
-            foreach (var (key, stored) in transaction.State.RangeBytes(prefix, from))
+            foreach (var (key, found) in ListRows(prefix, from, only?.Key))
             {
-                GrainMeter.ChargeLoaded(stored.Length);
-                if (Locate(key) is { } location)
+                GrainMeter.ChargeLoaded(found?.Length ?? 0);
+                if (found is { } stored && Locate(key) is { } location)
                 {
                     Add(page, location, stored);
                     if (FindEndAfter(location) is { } end && !transaction.State.Contains(end.Text))
@@ -126,7 +129,7 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
             transaction.Kind == InvocationKind.Read && sources is [var source]
                 ? _view.FindLastConverted(source, key)
                 : default;
-        if (value.Digest != digest)
+        if (value.Digest != digest || !_owned.Shows(sources[0], ValueLocation.Parse(key)))
             value = Find(key);
         return (value.Digest == digest ? value : default).PartAt(offset);
     }
@@ -160,6 +163,69 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
             ?? (source.Facet is null ? GrainRecord.NoFields : ReadOnlyMemory<byte>.Empty);
     }
 
+    /// <summary>Lists the rows below one of the sources' prefixes. Each key may become a cursor, so the reader may see it.</summary>
+    /// <param name="from">The inclusive lower bound, without the prefix.</param>
+    /// <param name="only">The key of the only grain to list; null for all.</param>
+    private IEnumerable<(string Key, ReadOnlyMemory<byte>? Stored)> ListRows(string prefix, string from, string? only)
+    {
+        var readers = Array.FindAll(sources, source => PrefixesOf(source).Contains(prefix));
+        var grain = readers[0].Grain;
+        if (only is null && Array.Exists(readers, static source => source.OwnerOnly is null))
+            return Range(prefix, from);
+        var isRecord = prefix == $"{grain.Name}/";
+        var first = isRecord || from is "" ? from : GrainPath.OfPrefix($"{grain.Name}/{from}").Key;
+        return (
+            only is null ? _owned.ListKeys(grain, first) : new[] { only }.Where(_ => !isRecord || from is "")
+        ).SelectMany(RowsOf);
+
+        // Each grain begins with a key even if it shows no rows, so that a page can end there.
+        IEnumerable<(string, ReadOnlyMemory<byte>?)> RowsOf(string key)
+        {
+            GrainMeter.Charge(GrainPrices.StepsPerLookup + key.Length);
+            var isShown = Array.Exists(readers, source => _owned.ShowsAny(source, key));
+            if (isRecord)
+                return [(prefix + key, isShown ? transaction.State.FindBytes(prefix + key) : null)];
+            var own = new GrainPath(grain.Name, key).Prefix[(grain.Name.Length + 1)..];
+            var isResumed = from.StartsWith(own, StringComparison.Ordinal);
+            var rows = isShown ? Range(prefix + own, isResumed ? from[own.Length..] : "") : [];
+            return isResumed ? rows : rows.Prepend((prefix + own, null));
+        }
+
+        IEnumerable<(string, ReadOnlyMemory<byte>?)> Range(string start, string bound) =>
+            transaction
+                .State.RangeBytes(start, bound)
+                .Select(static row => (row.Key, (ReadOnlyMemory<byte>?)row.Bytes));
+    }
+
+    /// <summary>Returns the location of a change that the reader may see. A handover is written to the page instead.</summary>
+    private ValueLocation? LocateChange(StoredEvent change, MessagePackBuffer page, HashSet<string> listed)
+    {
+        var location = Locate(change.Key);
+        var handedOver = change.Key.StartsWith(ChangeFeed.Handover, StringComparison.Ordinal)
+            ? GrainPath.Parse(change.Key[ChangeFeed.Handover.Length..])
+            : null;
+        if (handedOver is { Name: var name } && !(IsOwnerOnly(name) && _owned.IsAffected(change)))
+            return null;
+
+        // The key of a deleted entry is data, which the owners of a later grain must not get.
+        if (
+            location?.Collection is not null
+            && Array.Find(sources, source =>
+                source is { OwnerOnly: not null, IsHistory: false } && source.Includes(location)
+            )
+                is { } owned
+            && _owned.PredatesGrain(owned, location.Grain.Key, change.Position) is not false and var predates
+            && !transaction.State.Contains(location.Text)
+        )
+            (handedOver, location) = (predates is null ? location.Grain : null, null);
+        if (handedOver is not null && listed.Add(ChangeFeed.Handover + handedOver))
+            page.Bytes.WriteString(ChangeFeed.Handover + handedOver);
+        return location;
+
+        bool IsOwnerOnly(string grain) =>
+            Array.Exists(sources, source => source.OwnerOnly is not null && source.Grain.Name == grain);
+    }
+
     private string[] PrefixesOf(ValueSource source) =>
         ReadsRecords(source) ? [source.Prefix, $"{source.Grain.Name}/"] : [source.Prefix];
 
@@ -175,14 +241,16 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
     /// </summary>
     private ValueLocation? FindEndAfter(ValueLocation location) =>
         location is { Collection: ValueLocation.History, IsClearing: false }
-        && Array.Find(sources, source => source.Versioned is [_, ..] && source.Includes(location)) is { } versioned
+        && Array.Find(sources, source => source.Versioned is [_, ..] && Includes(source, location)) is { } versioned
         && HistoryOf(versioned).IsNewest(location)
             ? ValueLocation.Parse($"{location.Grain}")
             : null;
 
     private bool Includes(ValueSource source, ValueLocation location) =>
-        source.Includes(location)
-        || (location.Collection is null && location.Grain.Name == source.Grain.Name && ReadsRecords(source));
+        (
+            source.Includes(location)
+            || (location.Collection is null && location.Grain.Name == source.Grain.Name && ReadsRecords(source))
+        ) && _owned.Shows(source, location);
 
     private FeedValue Find(string key)
     {
@@ -202,7 +270,7 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
         if (Locate(key) is not { } location)
             return default;
         if (source.IsHistory)
-            return HistoryOf(source).Read(location, stored);
+            return HistoryOf(source).Read(location, stored, _owned.TenuresOf(source, location.Grain.Key));
         if (FindRefusal(source, location) is { } refusal)
             return new(Bytes: null, refusal);
         return FindMember(source, Open(location, stored), stored) is { } member
@@ -237,7 +305,10 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
 
     private bool Invalidates(string key) =>
         key.StartsWith(SchemaStore.Prefix, StringComparison.Ordinal)
-        && sources.Select(static source => ChangeFeed.InvalidationOf(source.Grain, source.Member)).Contains(key);
+        && sources.Any(source =>
+            key == ChangeFeed.InvalidationOf(source.Grain, source.Member)
+            || (source.OwnerOnly is not null && key == ChangeFeed.InvalidationOf(source.Grain, ChangeFeed.Owned))
+        );
 
     private bool IsFull(MessagePackBuffer page) =>
         page.Bytes.WrittenCount >= PageBytes || _budget.Steps >= GrainPrices.MaxPageSteps;
@@ -272,7 +343,8 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
             var mayFit = member.Length <= room && _budget.Steps < 2 * GrainPrices.MaxPageSteps;
             var value =
                 !mayFit ? default
-                : source.IsHistory ? HistoryOf(source).Read(location, member)
+                : source.IsHistory
+                    ? HistoryOf(source).Read(location, member, _owned.TenuresOf(source, location.Grain.Key))
                 : _view.ToFeed(source, location.Grain, member);
             if (value.Problem is not null)
                 writer.WriteString(value.Problem);

@@ -34,14 +34,14 @@ internal sealed class HistoryFeed(GrainTransaction transaction, GrainClass grain
 
     private ClassPeriods Periods => field ??= HistoryFeature.ReadPeriods(_state, transaction.Classes);
 
-    /// <exception cref="UnauthorizedAccessException">The reader may not read all histories of the class.</exception>
+    /// <exception cref="UnauthorizedAccessException">The reader may not read the histories of the class.</exception>
     /// <exception cref="OperationRejectedException">The class keeps no history, or lacks one of the members.</exception>
-    public static ValueSource RequireSource(BuiltInCall call, GrainClass grain, string[] members)
+    public static ValueSource RequireSource(BuiltInCall call, GrainClass grain, string[] members, bool acceptsOwned)
     {
         GrainMeter.Charge(GrainPrices.StepsPerRecord + (members.Length * GrainPrices.StepsPerLookup));
         if (grain.History is null)
             throw new OperationRejectedException($"{grain.Name} keeps no history. Put [KeepHistory] on its class.");
-        call.RequireReadable(grain, GrainData.History, key: null);
+        var limit = OwnedFeed.RequireReadable(call, grain, GrainData.History, acceptsOwned);
         if (!call.Transaction.Format.FeedsHistory)
             throw new OperationRejectedException(
                 "A projection of histories needs FormatVersion 2. See 'pbft docs upgrades upgrade-orleanspbft'."
@@ -50,15 +50,18 @@ internal sealed class HistoryFeed(GrainTransaction transaction, GrainClass grain
             throw new OperationRejectedException($"One table has the versions of at most {MaxMembers} members.");
         foreach (var member in members)
             RequireMember(grain, member);
-        return new(grain, Facet: null) { Versioned = members };
+        return new(grain, Facet: null) { Versioned = members, OwnerOnly = limit };
     }
 
     /// <summary>Gets the <see cref="FedEntry"/> at the key of an entry, or at that of a grain's record.</summary>
-    public FeedValue Read(ValueLocation location, ReadOnlyMemory<byte> stored)
+    /// <param name="tenures">The parts of the history that the reader may see. To that reader, the others are gaps.</param>
+    public FeedValue Read(ValueLocation location, ReadOnlyMemory<byte> stored, Tenure[] tenures)
     {
         GrainMeter.Charge(2 * GrainPrices.StepsPerLookup);
         var history = new HistoryStore(_state, location.Grain);
-        var found = location.Collection is null ? ReadEnd(history, location) : ReadEntry(history, location, stored);
+        var found = location.Collection is null
+            ? ReadEnd(history, location, tenures)
+            : ReadEntry(history, location, stored, tenures);
         if (found is null)
             return default;
         var json = HistoryJson.Encode(found);
@@ -125,13 +128,26 @@ internal sealed class HistoryFeed(GrainTransaction transaction, GrainClass grain
     private static DateTimeOffset? TimeOf(StoredEntry? entry) =>
         entry is null ? null : new Instant(entry.Time).ToDateTimeOffset();
 
-    private FedEntry ReadEntry(HistoryStore history, ValueLocation location, ReadOnlyMemory<byte> stored)
+    /// <summary>Finds the number of the last entry before another that the reader may see; 0 for none.</summary>
+    private static long FindBefore(long number, Tenure[] tenures) =>
+        tenures
+            .Where(tenure => tenure.From.Entry < Math.Min(number, tenure.Until?.Entry ?? number))
+            .Max(tenure => (long?)Math.Min(number, tenure.Until?.Entry ?? number) - 1)
+        ?? 0;
+
+    private FedEntry ReadEntry(
+        HistoryStore history,
+        ValueLocation location,
+        ReadOnlyMemory<byte> stored,
+        Tenure[] tenures
+    )
     {
         var number = HistoryStore.NumberIn(location.Text)!.Value;
-        var (entry, previous) = (_state.Decode(StoredEntry.Format, stored), history.Find(number - 1));
+        var before = FindBefore(number, tenures);
+        var (entry, previous) = (_state.Decode(StoredEntry.Format, stored), history.Find(before));
         return new(
             number,
-            entry.Notes.HasFlag(HistoryNotes.FollowsGap) || (previous is null && number > 1),
+            entry.Notes.HasFlag(HistoryNotes.FollowsGap) || (previous is null && number > 1) || before < number - 1,
             previous?.Notes.HasFlag(HistoryNotes.Deleted) != false,
             Redactor.Apply(entry with { Events = [] }).ToDocument(number, HistoryParts.Values),
             TimeOf(previous),
@@ -142,13 +158,18 @@ internal sealed class HistoryFeed(GrainTransaction transaction, GrainClass grain
     }
 
     /// <returns>Null if the history is up to date, or if there is neither an entry nor a grain.</returns>
-    private FedEntry? ReadEnd(HistoryStore history, ValueLocation record)
+    private FedEntry? ReadEnd(HistoryStore history, ValueLocation record, Tenure[] tenures)
     {
         var header = history.Header;
         var endsWithGap =
             header.First <= header.Last ? header.Period != Periods.Of(grain) : _state.Contains(record.Text);
         return endsWithGap
-            ? new(header.Last + 1, FollowsGap: true, BeginsGrain: false, Previous: TimeOf(history.Find(header.Last)))
+            ? new(
+                header.Last + 1,
+                FollowsGap: true,
+                BeginsGrain: false,
+                Previous: TimeOf(history.Find(FindBefore(header.Last + 1, tenures)))
+            )
             : null;
     }
 }

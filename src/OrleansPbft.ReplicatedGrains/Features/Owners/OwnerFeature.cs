@@ -12,8 +12,15 @@ internal sealed class OwnerFeature : CheckedFeature
         format.TracksOwners
         && classes.All.Any(grain =>
             grain.NamesOwners
-            && new OwnerStore(state, classes, format).FindGetter(grain) is null
-            && state.Keys($"{grain.Name}/").Any()
+            && new OwnerStore(state, classes, format) is var store
+            && (
+                (store.FindGetter(grain) is null && state.Keys($"{grain.Name}/").Any())
+                || (
+                    store.IsIndexed(grain)
+                    && store.FindIndex(grain) is null
+                    && state.Keys(store.PrefixOf(OwnerRows.Prefix, grain)).Any()
+                )
+            )
         );
 
     public override void Reconcile(RunningCall call)
@@ -22,6 +29,7 @@ internal sealed class OwnerFeature : CheckedFeature
         store.FollowClasses();
         if (!call.Format.TracksOwners)
             return;
+        OwnerIndexScan.FollowClasses(call, store);
         OwnersGetter[] getters =
         [
             .. from grain in call.Classes.All

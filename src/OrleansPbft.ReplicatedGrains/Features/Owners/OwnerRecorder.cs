@@ -16,6 +16,8 @@ internal sealed class OwnerRecorder(GrainActivation grain, EventPosition? loaded
         GrainMeter.Charge(GrainPrices.StepsPerLookup + grain.Path.Key.Length);
         var stored = _store.Find(grain.Class, grain.Path.Key);
         var owners = _store.FindGetter(grain.Class) is { } getter ? Compute(stored, getter) : ComputeInFormat1(stored);
+        if (grain.Class.FeedsOwners(grain.Transaction.Format))
+            Feed(stored, owners);
         if (
             AreEqual(stored?.Current, owners?.Current)
             && AreEqual(stored?.Earlier, owners?.Earlier)
@@ -23,7 +25,34 @@ internal sealed class OwnerRecorder(GrainActivation grain, EventPosition? loaded
         )
             return;
         GrainMeter.Charge(GrainPrices.StepsPerChange);
-        _store.Set(grain.Class, grain.Path.Key, owners);
+        GrainMeter.Charge(_store.Replace(grain.Class, grain.Path.Key, stored, owners));
+    }
+
+    /// <summary>Tells the projections of all who can now read more, or less, of what the key had before this call.</summary>
+    private void Feed(StoredOwners? before, StoredOwners? after)
+    {
+        if (before is null && !grain.Exists)
+            return;
+        var transaction = grain.Transaction;
+        var feed = new ChangeFeed(transaction.State, transaction.Classes, transaction.Format);
+        HashSet<string> affected = [.. OwnerStore.NamesIn(before)];
+        if (
+            (before?.Since, before?.Former) == (after?.Since, after?.Former)
+            && AreEqual(before?.Earlier, after?.Earlier)
+            && (!grain.Exists || before?.Getter == _store.FindGetter(grain.Class)!.Id)
+        )
+            affected.SymmetricExceptWith(OwnerStore.NamesIn(after));
+        else
+            affected.UnionWith(OwnerStore.NamesIn(after));
+        feed.RecordHandover(grain.Path, affected, transaction.Ordered);
+
+        // An erasure has deleted the former owners, of which there may be too many to list.
+        if (
+            before?.Former is not null
+            && before.Former != after?.Former
+            && grain.Class.FeedsHistory(transaction.Format)
+        )
+            feed.Invalidate(grain.Class, [ChangeFeed.Owned], transaction.Ordered);
     }
 
     private static bool AreEqual(string[]? left, string[]? right) =>

@@ -34,9 +34,10 @@ internal static class OwnerScan
         var stored = store.Find(grain, key);
         if (stored?.Getter == getter.Id || !probe.TryRead(grain, key, OwnerList.Read, out var owners))
             return 0;
+        var before = stored;
         stored ??= GrainOrigin.Adopt(transaction.Call!, grain, key);
-        store.Set(grain, key, stored with { Current = owners!, Getter = getter.Id });
-        return OwnerFill.Kind.Length
+        return store.Replace(grain, key, before, stored with { Current = owners!, Getter = getter.Id })
+            + OwnerFill.Kind.Length
             + key.Length
             + owners!.Concat(stored.Earlier ?? []).Sum(static owner => owner?.Length ?? 0);
     }

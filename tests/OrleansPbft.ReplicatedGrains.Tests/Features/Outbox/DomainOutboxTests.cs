@@ -73,7 +73,7 @@ public sealed class DomainOutboxTests
         );
 
         Assert.Contains(refusal ?? "nothing", failure?.Message ?? "nothing", StringComparison.Ordinal);
-        Assert.Equal(member, new OutboxStore(new(service.State)).All.SingleOrDefault()?.Waiting.Single());
+        Assert.Equal(member, new OutboxStore(service.Values).All.SingleOrDefault()?.Waiting.Single());
     }
 
     [Fact]

@@ -1,0 +1,53 @@
+using System.Globalization;
+
+namespace OrleansPbft.GrainStore;
+
+/// <summary>Lists the grains of one class for each owner, so that an owner's scan never stops at a stranger's key.</summary>
+/// <remarks>
+/// It has each grain of which an owner may read anything. It may also have others that the owner once had, so it grants
+/// no right.
+/// </remarks>
+/// <param name="id">Differs from that of each earlier index of the class, whose rows may still be hidden.</param>
+internal sealed class OwnerIndex(ServiceState state, string grain, long id)
+{
+    public const string Prefix = "~owner-index/";
+
+    /// <summary>The beginning of the keys of this index's rows.</summary>
+    public string Rows { get; } = string.Create(CultureInfo.InvariantCulture, $"{Prefix}{grain}/{id}/");
+
+    /// <summary>False until a scan has added the owners that were stored before the index.</summary>
+    public bool IsComplete => state.Contains(Rows);
+
+    public static OwnerIndex? Find(ServiceState state, string grain) =>
+        state.Get(Formats.Int64, Prefix + grain) is > 0 and var found ? new(state, grain, found) : null;
+
+    public static OwnerIndex Begin(ServiceState state, string grain)
+    {
+        state.Put(Formats.Int64, Prefix + grain, state.Revision + 1);
+        return Find(state, grain)!;
+    }
+
+    public void Complete() => state.PutBytes(Rows, [0]);
+
+    public void Delete()
+    {
+        state.Delete(Prefix + grain);
+        state.DeletePrefix(Rows);
+    }
+
+    /// <param name="owner">See <see cref="OwnerRows.DigestOf"/>.</param>
+    /// <returns>How many characters were stored.</returns>
+    public int Add(string owner, string key)
+    {
+        var row = $"{Rows}{owner}/{key}";
+        state.PutBytes(row, [0]);
+        return row.Length;
+    }
+
+    /// <inheritdoc cref="Add" path="/param"/>
+    public void Remove(string owner, string key) => state.Delete($"{Rows}{owner}/{key}");
+
+    /// <summary>Finds an owner's first key from an inclusive bound on; null if there is none.</summary>
+    /// <inheritdoc cref="Add" path="/param"/>
+    public string? FindNext(string owner, string from) => state.Keys($"{Rows}{owner}/", from).FirstOrDefault();
+}
