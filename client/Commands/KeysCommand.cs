@@ -157,13 +157,36 @@ internal static class KeysCommand
         );
         copies.Arity = ArgumentArity.OneOrMore;
         var member = new MemberOptions(context, command);
-        return context.WithAction(command, (parse, cancelled) =>
-            Task.FromResult(
-                FederationGenerator.Sign(parse.GetRequiredValue(copies), member.FolderOf(parse), self =>
-                    member.OpenAdminKey(parse, self, cancelled)
-                )
-            )
+        var all = command.AddOption<DirectoryInfo?>(
+            "--all-in",
+            "folder",
+            "For a trial on one machine: check and sign for each member's folder in this one."
         );
+        return context.WithAction(command, (parse, cancelled) =>
+        {
+            string[] folders = parse.GetValue(all) is { } root ? MembersIn(root) : [member.FolderOf(parse)];
+            if (parse.Has(all) && member.HasFolder(parse))
+                throw new UsageException("Give either --all-in or --folder.");
+
+            // The last signature completes the document, which the earlier signers then get too.
+            return Task.FromResult(folders.Concat(folders[..^1]).Select(Sign).ToList()[^1]);
+
+            CommandOutput Sign(string folder) =>
+                FederationGenerator.Sign(parse.GetRequiredValue(copies), folder, self =>
+                    member.OpenAdminKey(parse, self, cancelled, folder)
+                );
+        });
+
+        static string[] MembersIn(DirectoryInfo root) =>
+            root.Exists
+            && Array.FindAll(Directory.GetDirectories($"{root}"), static folder =>
+                File.Exists(Path.Combine(folder, ConfigFolder.Member))
+            )
+                is [_, ..] found
+                ? [.. found.Order(StringComparer.Ordinal)]
+                : throw new UsageException(
+                    $"No folder in {root} has a {ConfigFolder.Member}. 'keys member' makes one."
+                );
     }
 
     /// <summary>Adds the options for the number of replicas and their ports.</summary>
@@ -352,7 +375,7 @@ internal static class KeysCommand
         MemberFile.Load(Path.Combine(context.Options.TargetOf(parse).Folder!, ConfigFolder.Member)).Name;
 
     /// <param name="path">A client's folder or key file.</param>
-    private static KeyPair LoadKey(string path) =>
+    internal static KeyPair LoadKey(string path) =>
         Directory.Exists(path) ? KeyFile.Load(Path.Combine(path, ConfigFolder.ClientKey)) : KeyFile.LoadClient(path);
 
     private static string NameOf(string path) =>

@@ -59,9 +59,9 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
         || context.Options.TargetOf(parse).Endpoint is not null
         || FindFolder(parse) is not null;
 
-    public AdminKey OpenAdminKey(ParseResult parse, Member self, CancellationToken cancelled) =>
+    public AdminKey OpenAdminKey(ParseResult parse, Member self, CancellationToken cancelled, string? folder = null) =>
         AdminKey.OpenCurrent(
-            _adminKey!.FileOf(parse) ?? Path.Combine(FolderOf(parse), ConfigFolder.AdminKey),
+            _adminKey!.FileOf(parse) ?? Path.Combine(folder ?? FolderOf(parse), ConfigFolder.AdminKey),
             self,
             _adminKey.AccessOf(parse, cancelled)
         );

@@ -1,3 +1,4 @@
+using System.Text.Json;
 using OrleansPbft.ClientConsole.Keys;
 
 namespace OrleansPbft.ClientConsole.Commands;
@@ -25,6 +26,7 @@ internal static class RolesCommand
                 }
             ),
             CreateSet(context),
+            CreateServer(context),
             CreateUsers(context),
             CreateRemove(context),
         };
@@ -73,6 +75,87 @@ internal static class RolesCommand
                 );
             return Describe(answer);
         });
+    }
+
+    private static Command CreateServer(CommandContext context)
+    {
+        var command = new Command(
+            "server",
+            "Name and allow a server's key, and let it call for the users of its domain."
+        );
+        var server = command.AddArgument<string>(
+            "server",
+            "What 'keys consent' prints for the name, or the server's key file or folder. The word silo means a local cluster's own key."
+        );
+        var name = command.AddArgument<string>("name", "Its name in the users' domain, such as web@bank.");
+        var roles = command.AddArgument<string[]>(
+            "roles",
+            "All roles that it may give its users. It keeps its own, and gains none."
+        );
+        return context.WithAction(command, async (parse, cancelled) =>
+        {
+            var wanted = parse.GetRequiredValue(name);
+            if (Domain.In(wanted) is not { } domain || !KeyConsent.IsName(wanted))
+                throw new UsageException($"'{wanted}' must end with @ and the users' domain, as in web@bank.");
+            var key = await FindServerAsync(context, parse, parse.GetRequiredValue(server), wanted, cancelled);
+            var id = KeyConsent.TryParse(key, out var consent) ? $"{consent.Client}" : key;
+            var grains = await context.ConnectToGrainsAsync(parse, cancelled);
+
+            // The page after a beginning of the id has that id, if it is named.
+            var page = await grains.ReadAsync<ClientInfo[]>(GrainCall.ListClients(id[..^1]), cancelled);
+            var known = Array.Find(page, client => $"{client.Id}" == id);
+            if (known?.Name != wanted)
+                await grains.AskAsync(
+                    GrainCall.SetRoles(key, wanted, [.. known?.Roles ?? []]),
+                    isReadOnly: false,
+                    cancelled
+                );
+            if (consent is not null)
+                await ClientListClient.AllowNamedAsync(
+                    await context.ConnectAsync(parse, cancelled),
+                    consent,
+                    wanted,
+                    cancelled
+                );
+            var grant = new UserGrant(domain, parse.GetValue(roles) ?? []);
+            return Describe(await grains.AskAsync(GrainCall.AllowUsers(id, grant), isReadOnly: false, cancelled));
+        });
+    }
+
+    /// <returns>The consent of the server's key, or its id if there is no consent. The replicas decide whether that will do.</returns>
+    private static async Task<string> FindServerAsync(
+        CommandContext context,
+        ParseResult parse,
+        string given,
+        string name,
+        CancellationToken cancelled
+    )
+    {
+        if (given == "silo" && !Path.Exists(given))
+        {
+            var silo = context.Options.EndpointOf(parse);
+            var caller = JsonElement.Parse(
+                await SiloHttp.AskAsync(HttpMethod.Get, silo, "/v1/grains/caller", json: null, cancelled)
+            );
+            if (
+                !caller.TryGetProperty("consents", out var consents)
+                || !consents.TryGetProperty(Domain.In(name)!, out var offered)
+            )
+                return caller.GetProperty("client").GetString()!;
+            return name == $"silo@{Domain.In(name)}"
+                ? offered.GetString()!
+                : throw new UsageException($"A local cluster's key consents only to the name silo@{Domain.In(name)}.");
+        }
+
+        var line = PastedLine.Read(given);
+        if (KeyConsent.TryParse(line, out _) || ClientId.TryParse(line, out _))
+            return line;
+        if (!Path.Exists(line))
+            throw new UsageException(
+                $"'{given}' is neither a consent, nor a key file, nor a folder. The server's owner runs 'keys consent KEY {name}'."
+            );
+        using var key = KeysCommand.LoadKey(line);
+        return $"{KeyConsent.Create(key, name)}";
     }
 
     private static Command CreateUsers(CommandContext context)

@@ -131,7 +131,7 @@ internal static class FederationGenerator
 
     /// <summary>
     /// Checks and signs a founding document. Once all founders have signed, the document is installed in the member's
-    /// folder.
+    /// folder. Until then, the folder gets all that it needs to accept the finished document as a plain copy.
     /// </summary>
     /// <param name="copies">
     /// The document, followed by copies that other founders have signed. All signatures are saved in the first file.
@@ -178,16 +178,15 @@ internal static class FederationGenerator
         }
 
         // Install before saving, so that no signature is written if the installation is refused.
-        if (file.Unsigned is [])
-            Install(file, copies[0].DirectoryName!, folder);
+        Install(file, copies[0].DirectoryName!, folder);
         file.Save(copies[0].FullName);
         return CommandOutput.Done(
             [
                 .. KeyDescription.LinesOf(file),
                 file.Unsigned is []
-                    ? $"All founders have signed, and the document is in {folder}. Send {copies[0]} to the others, who run this command again. Then start the silos."
-                    : $"{own.Name} has signed. Send {copies[0]} on to {string.Join(", ", file.Unsigned)}.",
-                .. file.Unsigned is [] && file.Founding.Recovered != default && ConfigFolder.KeepsKeysOnServer(folder)
+                    ? $"All founders have signed, and the document is in {folder}. Send {copies[0]} to the others, who save it in their folders as {ConfigFolder.Cluster}. Then start the silos."
+                    : $"{own.Name} has signed. Send {copies[0]} on to {string.Join(", ", file.Unsigned)}. Once all have signed, save it as {Path.Combine(folder, ConfigFolder.Cluster)}.",
+                .. file.Founding.Recovered != default && ConfigFolder.KeepsKeysOnServer(folder)
                     ? [$"First copy {ConfigFolder.RecoveredState} into the journal directory on your server."]
                     : Array.Empty<string>(),
             ],
@@ -227,10 +226,13 @@ internal static class FederationGenerator
     private static void Install(ClusterFile file, string from, string folder)
     {
         var path = Path.Combine(folder, ConfigFolder.Cluster);
-        if (File.Exists(path))
-            ClusterFile.Load(path).Newest(file); // throws if the folder belongs to another cluster
+        var isNew = !File.Exists(path);
+        if (!isNew && file.Unsigned is not [])
+            return;
+        if (isNew)
+            NoteSigned(file, Path.Combine(folder, ConfigFolder.SignedDigests));
         else
-            KeyFolder.WritePublic(path, file.ToJson());
+            ClusterFile.Load(path).Newest(file); // throws if the folder belongs to another cluster
         var state = Path.Combine(from, ConfigFolder.RecoveredState);
         var copy = Path.Combine(folder, ConfigFolder.Journals, ConfigFolder.RecoveredState);
         // A cluster that is recovered from old data starts from a state file, which contains all of that data. The file
@@ -240,12 +242,24 @@ internal static class FederationGenerator
             file.Founding.Recovered != default
             && File.Exists(state)
             && Directory.Exists(Path.GetDirectoryName(copy))
-            && !File.Exists(copy)
+            && (isNew || !File.Exists(copy)) // an abandoned document may have left its state
         )
         {
             using var source = InputFile.Open(state);
             FileSync.Replace(copy, source.CopyTo);
         }
+
+        if (isNew && file.Unsigned is [])
+            KeyFolder.WritePublic(path, file.ToJson());
+    }
+
+    private static void NoteSigned(ClusterFile file, string path)
+    {
+        var earlier = File.Exists(path)
+            ? InputFile.ReadText(path, TextKind.Note).Split('\n', StringSplitOptions.RemoveEmptyEntries)
+            : [];
+        var lines = string.Join('\n', earlier.Union([file.Founding.Digest.ToHex()])) + '\n';
+        FileSync.ReplacePublic(path, stream => stream.Write(System.Text.Encoding.UTF8.GetBytes(lines)));
     }
 
     private static void WriteClient(string folder, KeyPair key, ClusterFile? cluster)

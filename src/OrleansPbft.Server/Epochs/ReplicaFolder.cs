@@ -86,7 +86,7 @@ internal sealed class ReplicaFolder : IMemberFolder
         if (!System.IO.File.Exists(System.IO.Path.Combine(path, ConfigFolder.Cluster)))
         {
             problems.Add(
-                $"{path} has no {ConfigFolder.Cluster}. A founder gets it by running 'keys sign' once all have signed. A newcomer copies it from a member."
+                $"{path} has no {ConfigFolder.Cluster}. A founder saves the founding document there once all have signed. A newcomer copies it from a member."
             );
             return null;
         }

@@ -217,8 +217,8 @@ internal sealed class ClusterFile
                 File.Exists(MarkOf(path))
                 && Encoding.ASCII.GetString(InputFile.ReadOwnBytes(MarkOf(path))) == ComputeMark(path, json)
             )
-                return ParseVerified(json);
-            var file = Parse(json);
+                return ParseVerified(json).RequireSigned(path);
+            var file = Parse(json).RequireSigned(path);
             file.MarkVerified(path, json);
             return file;
         });
@@ -349,6 +349,19 @@ internal sealed class ClusterFile
         return File.Exists(key)
             ? Convert.ToHexStringLower(HMACSHA256.HashData(InputFile.ReadOwnBytes(key), Encoding.UTF8.GetBytes(json)))
             : null;
+    }
+
+    /// <summary>Lets a founder save the finished document from anybody, because no other than the one that it has signed will do.</summary>
+    private ClusterFile RequireSigned(string path)
+    {
+        var signed = Path.Combine(Path.GetDirectoryName(path)!, ConfigFolder.SignedDigests);
+        return
+            !File.Exists(signed)
+            || InputFile.ReadText(signed, TextKind.Note).Contains(Founding.Digest.ToHex(), StringComparison.Ordinal)
+            ? this
+            : throw new InvalidDataException(
+                $"This member has not signed this founding document. Get the right file. If the member joins another cluster on purpose, delete {signed}."
+            );
     }
 
     private void MarkVerified(string path, string json)

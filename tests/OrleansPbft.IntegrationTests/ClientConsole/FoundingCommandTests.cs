@@ -44,6 +44,35 @@ public sealed class FoundingCommandTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_founder_signs_once_and_its_folder_accepts_only_that_document()
+    {
+        await DoneAsync("keys init --out /other");
+        await AssembleAsync("doc.json");
+        foreach (var name in Founders)
+            await DoneAsync($"keys sign /doc.json --folder /{name}");
+
+        File.Copy(PathOf("doc.json"), PathOf("a/cluster.json"));
+        File.Copy(PathOf("other/cluster.json"), PathOf("b/cluster.json"));
+
+        Assert.Equal(Founders, ClusterFile.LoadOwn(PathOf("a/cluster.json")).Signatures.Keys);
+        var refusal = Assert.Throws<InvalidDataException>(() => ClusterFile.LoadOwn(PathOf("b/cluster.json")));
+        Assert.Contains("has not signed this founding document", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task One_command_makes_the_checks_and_signs_for_each_folder_of_a_trial()
+    {
+        await AssembleAsync("doc.json");
+        await DoneAsync("keys member --name a --address a.example:7000 --out /impostors/a");
+        await RefusedAsync("Do not sign it", "keys sign /doc.json --all-in /impostors");
+        await RefusedAsync("No folder in", "keys sign /doc.json --all-in /a");
+
+        await DoneAsync("keys sign /doc.json --all-in /.");
+
+        Assert.All(Founders, name => Assert.Equal(Read("doc.json"), Read($"{name}/cluster.json")));
+    }
+
+    [Fact]
     public async Task Copies_that_were_signed_separately_are_merged()
     {
         foreach (var name in Founders)
