@@ -25,6 +25,7 @@ updates:
       - /src/OrleansPbft.TypeScript
       - /tests/OrleansPbft.EndToEnd/otlp-receiver
       - /tests/OrleansPbft.ReplicatedGrains.Tests/GeneratedClients/typescript-client
+      - /tests/OrleansPbft.ReplicatedGrains.Tests/Server/HttpApi/oidc-provider
     schedule: { interval: weekly }
     cooldown: { default-days: 7 }
     groups:

@@ -58,8 +58,8 @@ install_programs() {
     DEBIAN_FRONTEND=noninteractive "${as_root[@]}" apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
   fi
 
-  step "what the TypeScript package needs, OpenTelemetry's decoders, and the generator of a TypeScript client"
-  for project in src/OrleansPbft.TypeScript tests/OrleansPbft.{EndToEnd/otlp-receiver,ReplicatedGrains.Tests/GeneratedClients/typescript-client}; do
+  step "what the TypeScript package needs, OpenTelemetry's decoders, an OpenID provider, and the generator of a TypeScript client"
+  for project in src/OrleansPbft.TypeScript tests/OrleansPbft.{EndToEnd/otlp-receiver,ReplicatedGrains.Tests/{GeneratedClients/typescript-client,Server/HttpApi/oidc-provider}}; do
     npm ci --prefix "$project" --ignore-scripts --no-audit --no-fund
   done
 }

@@ -52,6 +52,18 @@ internal static class CallWork
             Http = Each(i => rig.PostAsync("Tally/Total", $"key={i}", new { })),
             Console = Lines(static i => $"call Tally {i} Total"),
         };
+        foreach (var (holder, isOfProvider) in new[] { ("application", false), ("provider", true) })
+        {
+            yield return new($"user's call with the {holder}'s token, {how}", count)
+            {
+                Http = Each(i => rig.PostForUserAsync("Tally/Add", i, one, isOfProvider)),
+            };
+            yield return new($"user's read with the {holder}'s token, {how}", count)
+            {
+                Http = Each(i => rig.PostForUserAsync("Tally/Total", i, new { }, isOfProvider)),
+            };
+        }
+
         yield return new($"put, {how}", count)
         {
             Net = Each(i => store.PutAsync($"{i}", "value"u8.ToArray())),

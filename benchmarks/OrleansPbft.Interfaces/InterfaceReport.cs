@@ -24,6 +24,16 @@ internal sealed class InterfaceReport(Rig rig, int rounds, TimeSpan turn)
         ("an audit with bodies, in audits", new("audit with bodies", Terminal), new("audit", Terminal)),
         ("a read beside 10,000 entries, for each, in that of 8,000", Beside(10_000), Beside(8000)),
         ("a read beside 40,000 entries, for each, in that of 8,000", Beside(40_000), Beside(8000)),
+        (
+            "a call with a provider's token, in those with the application's",
+            WithToken("call", "provider"),
+            WithToken("call", "application")
+        ),
+        (
+            "a read with a provider's token, in those with the application's",
+            WithToken("read", "provider"),
+            WithToken("read", "application")
+        ),
         ("a put over HTTP, in those of .NET", new("put, 64 at once", Http), new("put, 64 at once", Net)),
     ];
 
@@ -84,6 +94,9 @@ internal sealed class InterfaceReport(Rig rig, int rounds, TimeSpan turn)
                 ? $"{1e6 * median.ProcessorTime:N0} + {1e6 * median.ClientTime:N0}"
                 : "";
     }
+
+    private static Cell WithToken(string work, string holder) =>
+        new($"user's {work} with the {holder}'s token, 64 at once", Http);
 
     private async Task<Measurement> MeasureAsync(Func<Task> work, int units)
     {

@@ -17,6 +17,8 @@ internal sealed class Rig : IAsyncDisposable
     private readonly string _token = RandomNumberGenerator.GetHexString(32);
     private readonly string _applicationToken = RandomNumberGenerator.GetHexString(32);
     private readonly ECDsa _userKey = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+    private readonly Provider _provider = new();
+    private readonly string[] _userTokens = new string[64];
     private Process _silo = null!;
     private int _names;
 
@@ -61,6 +63,7 @@ internal sealed class Rig : IAsyncDisposable
         var rig = new Rig();
         try
         {
+            await rig._provider.StartAsync();
             await rig.StartSiloAsync();
             await rig.StartCallersAsync();
             return rig;
@@ -91,6 +94,21 @@ internal sealed class Rig : IAsyncDisposable
         return SendAsync(request);
     }
 
+    /// <summary>Calls for one of 64 users, who is named by the provider's token, or else by the application.</summary>
+    public Task<JsonElement> PostForUserAsync(string method, int key, object arguments, bool isOfProvider)
+    {
+        var user = key % _userTokens.Length;
+        var token = isOfProvider ? _userTokens[user] ??= _provider.CreateToken($"u{user}") : _applicationToken;
+        var request = new HttpRequestMessage(HttpMethod.Post, $"/v1/grains/{method}?key={key}")
+        {
+            Content = JsonContent.Create(arguments),
+            Headers = { Authorization = new("Bearer", token) },
+        };
+        if (!isOfProvider)
+            request.Headers.Add("Pbft-User", $$"""{"name":"u{{user}}@{{Domain}}"}""");
+        return SendAsync(request);
+    }
+
     public async Task<JsonElement> SendAsync(HttpRequestMessage request)
     {
         using (request)
@@ -105,6 +123,7 @@ internal sealed class Rig : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await Client.DisposeAsync();
+        await _provider.DisposeAsync();
         Http.Dispose();
         _userKey.Dispose();
         _workspace.Dispose();
@@ -136,13 +155,12 @@ internal sealed class Rig : IAsyncDisposable
             }
         );
         await new KeyValueClient(Client).PutAsync("done", System.Text.Encoding.UTF8.GetBytes(Shell.Done));
-        var consent = (await GetAsync("/v1/grains/caller")).GetProperty("consents").GetProperty(Domain);
         var console = new BuiltProgram(Path.GetFullPath(Checkout.Current.Console.Assembly));
         Console = new(
             Start(console.Command("--endpoint", Address, "--key", AuthorityKey), readsErrors: true),
             "get done"
         );
-        await Console.RunAsync($"grains roles set {consent.GetString()} silo@{Domain}");
+        await Console.RunAsync($"grains roles server silo silo@{Domain}");
 
         User = new(_userKey, Client.Cluster, new HttpCallRelay(Http, new($"{Address}/v1/relay")));
         await Client.EnrollSigningUserAsync(User.CreateConsent($"user@{Domain}"), $"user@{Domain}", []);
@@ -161,6 +179,8 @@ internal sealed class Rig : IAsyncDisposable
         command.RedirectStandardError = readsErrors;
         command.Environment["Pbft__Http__Token"] = command.Environment["Pbft__Client__Token"] = _token;
         command.Environment["Pbft__Http__ApplicationToken"] = _applicationToken;
+        command.Environment["Pbft__Http__OpenId__Issuer"] = Provider.Issuer;
+        command.Environment["Pbft__Http__OpenId__Audience"] = Provider.Audience;
         return _workspace.Start(command);
     }
 }

@@ -300,4 +300,11 @@ internal static partial class Log
         "Refused an Orleans client without TLS. To admit your clients, call UseSharedKeyTls(keyFile) in them and on all silos. To admit every program on this machine, set Pbft:Client:OpenAccess=OrleansPorts.{More}"
     )]
     public static partial void OrleansClientRefused(this ILogger log, string more);
+
+    [LoggerMessage(
+        1479,
+        LogLevel.Warning,
+        "No user can sign in, because the keys of the provider {Issuer} cannot be fetched. {Problem}{More}"
+    )]
+    public static partial void ProviderUnreachable(this ILogger log, string issuer, string problem, string more);
 }

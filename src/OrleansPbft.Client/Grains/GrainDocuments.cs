@@ -101,7 +101,15 @@ public sealed record UserGrant
 /// <param name="Roles">
 /// The claimed roles. Roles that are not in the client's <see cref="UserGrant"/> are ignored.
 /// </param>
-internal sealed record GrainUser(string Name, string[] Roles);
+internal sealed record GrainUser(string Name, string[] Roles)
+{
+    /// <summary>Puts a login into a domain. Its own @ is escaped, so that it cannot name another domain.</summary>
+    public static GrainUser Of(string login, string domain, IEnumerable<string> roles) =>
+        new(
+            $"{login.Replace("%", "%25", StringComparison.Ordinal).Replace("@", "%40", StringComparison.Ordinal)}@{domain}",
+            [.. roles.Distinct().Order(StringComparer.Ordinal)]
+        );
+}
 
 /// <summary>Pending scheduled work, or a pending outbox request.</summary>
 /// <param name="Name">Describes the work for an operator.</param>

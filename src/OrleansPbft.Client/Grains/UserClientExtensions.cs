@@ -48,7 +48,6 @@ public static class UserClientExtensions
         var roles = identities
             .SelectMany(static identity => identity.FindAll(identity.RoleClaimType))
             .Select(static claim => claim.Value);
-        name = name.Replace("%", "%25", StringComparison.Ordinal).Replace("@", "%40", StringComparison.Ordinal);
-        return new UserClient(client, new($"{name}@{domain}", [.. roles.Distinct().Order(StringComparer.Ordinal)]));
+        return new UserClient(client, GrainUser.Of(name, domain, roles));
     }
 }

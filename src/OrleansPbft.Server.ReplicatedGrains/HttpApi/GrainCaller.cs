@@ -11,7 +11,7 @@ using OrleansPbft.ReplicatedGrains;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// On whose behalf an HTTP request calls and reads grains: the user that <see cref="Header"/> names, or else the silo's
+/// On whose behalf an HTTP request calls and reads grains: the user of its <see cref="Login"/> or its <see cref="Header"/>, or else the silo's
 /// key. A route with a parameter of this type accepts a user, and is subject to the <see cref="OperationLimiter"/>.
 /// </summary>
 /// <remarks>The silo only claims the user. The replicas check that claim against the <see cref="UserGrant"/> of its key.</remarks>
@@ -35,14 +35,19 @@ internal sealed class GrainCaller(HttpContext http, GrainUser? user) : IEndpoint
 
     /// <summary>ASP.NET Core calls this to get a handler's argument.</summary>
     /// <exception cref="BadHttpRequestException">The header is malformed or empty, or the route names no grain.</exception>
-    public static ValueTask<GrainCaller?> BindAsync(HttpContext http)
+    public static async ValueTask<GrainCaller?> BindAsync(HttpContext http)
     {
         // Built-in reads also take subjects such as ~names and ~observers, which the silo's key reads in its own right.
         if (!Caller.Of(http).IsOperator && http.GetRouteValue("grain") is string grain)
             GrainsApi.RequireClass(SiloServices.Of(http), grain);
-        return new(
-            new GrainCaller(http, http.Request.Headers.TryGetValue(Header, out var text) ? Parse($"{text}") : null)
-        );
+        var hasHeader = http.Request.Headers.TryGetValue(Header, out var text);
+        if (http.Features.Get<Login>() is not { } login)
+            return new(http, hasHeader ? Parse($"{text}") : null);
+        return hasHeader
+            ? throw new BadHttpRequestException(
+                $"The token names the user. Send the request without the header {Header}."
+            )
+            : new(http, login.User ??= await FindUserAsync(http, login));
     }
 
     public static void PopulateMetadata(ParameterInfo parameter, EndpointBuilder builder)
@@ -121,6 +126,16 @@ internal sealed class GrainCaller(HttpContext http, GrainUser? user) : IEndpoint
             return new BadHttpRequestException(refusal.Message, refusal);
         }
     }
+
+    /// <summary>Only the grant's roles travel, because all members can read a call. The replicas check the grant again.</summary>
+    private static async Task<GrainUser> FindUserAsync(HttpContext http, Login login) =>
+        await SiloServices.Of(http).Clients.Application.ReadAsync<ClientInfo?>(GrainCall.WhoAmI, http.RequestAborted)
+            is { Users: { } grant }
+            ? GrainUser.Of(login.Name, grant.Domain, login.Roles.Intersect(grant.Roles))
+            : throw new BadHttpRequestException(
+                "The token is valid, but the silo's key may not call for users. Its role authority allows that with 'pbft grains roles server'.",
+                StatusCodes.Status403Forbidden
+            );
 
     private static GrainUser Parse(string text)
     {

@@ -192,7 +192,22 @@ internal static class GrainsApi
                 PbftEventsExpiredException.Of(grain, expired).Message
             );
         OperationLimiter.Release(http);
-        return TypedResults.ServerSentEvents(StreamAsync(client, grain, key, position, lifetime.ApplicationStopping));
+        return TypedResults.ServerSentEvents(
+            StreamAsync(client, grain, key, position, EndOfStream(http, lifetime.ApplicationStopping))
+        );
+    }
+
+    /// <summary>Ends a user's stream with its token. No timer is longer than some weeks, and the listener can resume.</summary>
+    private static CancellationToken EndOfStream(HttpContext http, CancellationToken stopping)
+    {
+        if (http.Features.Get<Login>() is not { } login)
+            return stopping;
+        var time = SiloServices.Of(http).Time;
+        var left = Math.Clamp((login.Expires - time.GetUtcNow()).Ticks, 0, TimeSpan.TicksPerDay);
+        var end = new CancellationTokenSource(TimeSpan.FromTicks(left), time);
+        http.Response.RegisterForDispose(end);
+        http.Response.RegisterForDispose(stopping.Register(end.Cancel));
+        return end.Token;
     }
 
     private static async IAsyncEnumerable<SseItem<string>> StreamAsync(

@@ -77,8 +77,11 @@ public static class PbftEndpoints
                     ApplicationToken = settings.Http.ApplicationToken,
                     ClientTokens = settings.Http.ClientTokens,
                     Hosts = settings.Http.HostNames,
+                    HasProvider = settings.Http.OpenId.IsSet,
                 }
             );
+        if (settings.Http.OpenId.IsSet)
+            OpenIdProvider.AddTo(builder.Services, settings.Http.OpenId);
         HttpSampling.AddTo(builder.Services, static context =>
             Caller.Of(context) is { IsOperator: false, IsApplication: false }
         );

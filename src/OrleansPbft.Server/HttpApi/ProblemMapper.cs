@@ -25,7 +25,7 @@ namespace OrleansPbft.Server;
 /// The caller lacks a role or the right to read, the silo may not act for this user, or the grain threw an
 /// <c>UnauthorizedAccessException</c>.
 /// </error>
-/// <error status="403" codes="operator-only">The token of an application or a client does not reach this path.</error>
+/// <error status="403" codes="operator-only">The token of an application, a user or a client does not reach this path.</error>
 /// <error status="403" codes="faults-disabled">Fault injection is disabled.</error>
 /// <error status="403" codes="no-token">The API is open only to the silo's own machine.</error>
 /// <error status="403" codes="cross-site">The request came from a web page of another site.</error>
@@ -68,6 +68,7 @@ namespace OrleansPbft.Server;
 /// <error status="503" codes="repairing">
 /// The request reads this silo's replica, which is repairing its state. Ask another member, or try later.
 /// </error>
+/// <error status="503" codes="provider-unreachable">The silo cannot fetch the keys of its OpenID Connect provider.</error>
 /// <error status="503" codes="index-not-ready">As <c>PbftIndexNotReadyException</c>.</error>
 /// <error status="503" codes="migration-pending">As <c>PbftMigrationPendingException</c>.</error>
 /// <error status="503" codes="outcome-unknown">
@@ -109,7 +110,7 @@ internal sealed class ProblemMapper : IExceptionHandler, IProblemDetailsWriter
                 await WriteAsync(
                     context,
                     malformed.StatusCode,
-                    "malformed",
+                    malformed.StatusCode == StatusCodes.Status403Forbidden ? "forbidden" : "malformed",
                     ErrorText.Abridge(DescribeMalformed(malformed), MaxDetailChars)
                 );
                 return true;

@@ -1,6 +1,7 @@
 using Microsoft.AspNetCore.Authorization;
 using Microsoft.AspNetCore.OpenApi;
 using Microsoft.OpenApi;
+using OrleansPbft.AspNetCore;
 
 namespace OrleansPbft.Server;
 
@@ -50,7 +51,10 @@ internal static class RequestGuard
     /// <summary>Adds the schemes to which <see cref="DescribeAsync"/> refers.</summary>
     public static void DescribeTokens(OpenApiDocument document)
     {
-        Add(ApplicationScheme, "Pbft:Http:ApplicationToken. It reaches only grains, under their rules of access.");
+        Add(
+            ApplicationScheme,
+            "Pbft:Http:ApplicationToken. It reaches only grains, under their rules of access. Where a path has the header Pbft-User, a token of Pbft:Http:OpenId can replace both."
+        );
         Add(
             OperatorScheme,
             "Pbft:Http:Token. If none is set, 'pbft keys token' prints the one that the silo has made."
@@ -102,11 +106,35 @@ internal static class RequestGuard
             return ServeClientAsync(context, caller, next);
         if (caller.IsOperator)
             return LogOf(context).ServeAsync(context, next, MayChangeSomething(context.Request));
+        if (caller.HasWrongToken && AccessOf(context).HasProvider)
+            return ServeUserAsync(context, next);
         var isAllowed =
             (caller.IsApplication && metadata?.GetMetadata<ForApplication>() is not null)
             // Routing's own endpoints only answer 405 or 415, which tells a developer what is wrong.
             || (caller.IsApplication && context.GetEndpoint() is not (null or RouteEndpoint));
         return isAllowed ? next(context) : RefuseAsync(context, caller);
+    }
+
+    /// <summary>A provider's token reaches only those routes of the application that act for a user. The others would act as the silo.</summary>
+    private static async Task ServeUserAsync(HttpContext context, RequestDelegate next)
+    {
+        if (!await context.RequestServices.GetRequiredService<OpenIdProvider>().TrySignInAsync(context))
+            return;
+        var endpoint = context.GetEndpoint();
+        var isAllowed = endpoint is RouteEndpoint { Metadata: var metadata }
+            ? metadata.GetMetadata<ForApplication>() is not null
+                && metadata.GetOrderedMetadata<HttpInput>().Any(static input => input.Name == InputGuard.UserHeader)
+            : endpoint is not null;
+        await (
+            isAllowed
+                ? next(context)
+                : ProblemMapper.WriteAsync(
+                    context,
+                    StatusCodes.Status403Forbidden,
+                    "operator-only",
+                    "A user's token only calls and reads grains. This path needs one of the silo's own tokens."
+                )
+        );
     }
 
     // A browser lets another site's page send requests, and only hides the responses. That protects plain reads. It

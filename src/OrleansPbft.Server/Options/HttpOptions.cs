@@ -47,6 +47,8 @@ internal sealed class HttpOptions
     /// </summary>
     public string Hosts { get; set; } = "";
 
+    public OpenIdOptions OpenId { get; } = new();
+
     internal string[] HostNames =>
         Hosts.Split(';', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
 
@@ -81,6 +83,8 @@ internal sealed class HttpOptions
             yield return "Http:ClientToken must differ from Http:Token and Http:ApplicationToken, which give more rights.";
         if (operators.Any(token => token.Secret == ApplicationToken))
             yield return "Http:ApplicationToken must differ from Http:Token, which is the operator's.";
+        foreach (var problem in OpenId.Problems())
+            yield return problem;
         foreach (var host in HostNames.Where(static host => Uri.CheckHostName(host) == UriHostNameType.Unknown))
             yield return $"Http:Hosts ('{host}') must be host names without ports, separated by ';'.";
     }

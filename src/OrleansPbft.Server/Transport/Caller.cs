@@ -121,6 +121,7 @@ internal sealed class Caller
             connection.IsLocal
             && isLocalName
             && !access.NeedsToken
+            && !(access.HasProvider && request.Headers.Authorization.Count > 0)
             && !Array.Exists(ProxyHeaders, request.Headers.ContainsKey);
         var kind = connection.IsOverTls
             ? connection.Kind

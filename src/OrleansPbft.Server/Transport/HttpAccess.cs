@@ -54,6 +54,9 @@ internal sealed class HttpAccess
     /// <summary>The token of a <see cref="CallerKind.Application"/>; empty for none.</summary>
     public string ApplicationToken { get; init; } = "";
 
+    /// <summary>True if a token that is not the silo's may be a provider's. Its holder is then never a local operator.</summary>
+    public bool HasProvider { get; init; }
+
     /// <summary>
     /// The host names by which the silo may be addressed, besides <c>localhost</c>. IP addresses are always allowed,
     /// because DNS rebinding needs a host name.

@@ -396,7 +396,7 @@ public sealed class OptionsTests
     }
 
     [Fact]
-    public void There_are_at_most_59_settings() => Assert.InRange(Settings.Length, 12, 59);
+    public void There_are_at_most_63_settings() => Assert.InRange(Settings.Length, 12, 63);
 
     [Fact]
     public void A_silo_runs_one_kind_of_cluster_and_tls_needs_an_orleans_cluster()
