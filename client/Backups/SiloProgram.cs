@@ -56,8 +56,11 @@ internal sealed class SiloProgram : IDisposable
                     + $"Its output: {(output + errors).Trim().ReplaceLineEndings(" ")}"
             ),
             { Problems: [_, ..] problems } => throw new OfflineTaskException(
-                (task.IsRecovery || task.Import is not null ? "" : "This build cannot use the data. ")
-                    + string.Join(' ', problems)
+                (
+                    task.IsRecovery || task.Import is not null || task.DescribesGrains
+                        ? ""
+                        : "This build cannot use the data. "
+                ) + string.Join(' ', problems)
             ),
             var result => result,
         };

@@ -18,6 +18,7 @@ internal static class GrainsCommand
             HistoryCommands.CreateHistory(context),
             HistoryCommands.CreateProve(context),
             LoadCommand.Create(context),
+            OpenApiCommand.Create(context),
             OutcomeCommand.Create(context),
             RolesCommand.Create(context),
             OutboxCommand.Create(context),

@@ -34,6 +34,11 @@ internal sealed class GrainsModule : IGrainsModule
 
     public void MapHttpApi(IEndpointRouteBuilder api) => GrainsHttpApi.Map(api);
 
+    public async Task<string?> DescribeGrainsAsync(IServiceProvider silo) =>
+        silo.GetRequiredService<GrainClasses>().All is [_, ..] classes
+            ? await GrainsDocument.CreateAsync(classes)
+            : null;
+
     public ServiceRegistration? FindService(IServiceProvider silo) =>
         TypesIn(silo).Any()
             ? new(GrainCall.Service, static provider => new ReplicatedGrainService(

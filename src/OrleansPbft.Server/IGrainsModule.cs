@@ -26,6 +26,9 @@ internal interface IGrainsModule
 
     void MapHttpApi(IEndpointRouteBuilder api);
 
+    /// <summary>Makes the OpenAPI document of only the program's grains, without a server; null if there are none.</summary>
+    Task<string?> DescribeGrainsAsync(IServiceProvider silo);
+
     /// <summary>Finds the grains' service; null if the program has no replicated grains.</summary>
     ServiceRegistration? FindService(IServiceProvider silo);
 

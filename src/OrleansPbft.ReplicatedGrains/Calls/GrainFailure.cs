@@ -186,7 +186,7 @@ internal static class GrainFailure
             select part.Path + member.Step
         ).FirstOrDefault("");
 
-    private static FieldsCodec FieldsOf(Type type) => Fields.GetValue(type, static type =>
+    internal static FieldsCodec FieldsOf(Type type) => Fields.GetValue(type, static type =>
         {
             var codecs = Codecs.For(type.Assembly);
             var members = TypeMember.Of(type, TypeNames.IsOfPlatform).Where(static member => !member.IsIgnored);

@@ -47,6 +47,9 @@ internal sealed class AccessRule
 
     public bool IsOnlyForGrains => _grains.Length > 0;
 
+    /// <summary>For each <c>[Authorize]</c>, the roles of which a client needs one; empty if a name will do.</summary>
+    public IEnumerable<string[]> Roles => _roles.Select(static rule => rule.Roles);
+
     /// <summary>True if the method has an <see cref="AllowWhenFullAttribute"/>.</summary>
     public bool IsAllowedWhenFull { get; }
 

@@ -286,6 +286,8 @@ internal sealed class GrainClass
     public bool AllowsRead(GrainData data, ClientInfo? client, bool isOwner) =>
         _readers.Any(rule => rule.Allows(data, client, isOwner));
 
+    public AllowReadAttribute[] ReadersOf(GrainData data) => Array.FindAll(_readers, rule => rule.Data.HasFlag(data));
+
     /// <summary>True if owners may follow the changes of their own grains.</summary>
     public bool FeedsOwners(GrainFormat format) =>
         format.FeedsOwners

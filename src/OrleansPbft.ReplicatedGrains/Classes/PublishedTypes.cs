@@ -3,7 +3,7 @@ using System.Reflection.Emit;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Finds the classes of a grain's events in its calls of <c>Publish</c>, to describe them to clients.</summary>
+/// <summary>Finds the classes of a grain's events in its calls of <c>Publish</c>, and those of its exceptions, to describe them to clients.</summary>
 /// <remarks>
 /// An event that is passed as an <see cref="object"/>, or through a generic method, is missed. So nothing that replicas
 /// agree on may use this list.
@@ -12,10 +12,13 @@ internal static class PublishedTypes
 {
     /// <summary>Lists the declared classes, the cases of unions, and the classes derived from those, sorted by name.</summary>
     public static IEnumerable<Type> Of(GrainClass grain) =>
-        TypeNames
-            .AncestorsOf(grain.Type)
-            .TakeWhile(static ancestor => !TypeNames.IsOurs(ancestor))
-            .SelectMany(static ancestor => DeclaredIn(ancestor, ancestor.GenericTypeArguments))
+        CalledBy(grain)
+            .Where(static called =>
+                called is { Name: "Publish", DeclaringType: { } owner }
+                && TypeNames.IsOurs(owner)
+                && owner.IsAssignableTo(typeof(IGrainInstance))
+            )
+            .Select(static publish => publish.GetGenericArguments()[0])
             .Where(static declared => !declared.ContainsGenericParameters)
             .Distinct()
             .SelectMany(declared => grain.Codecs.EventsOf(declared))
@@ -25,24 +28,39 @@ internal static class PublishedTypes
             .Distinct()
             .OrderBy(KnownTypes.NameOf, StringComparer.Ordinal);
 
+    /// <summary>Lists the application's exceptions that a class makes itself.</summary>
+    public static IEnumerable<Type> ExceptionsOf(GrainClass grain) =>
+        CalledBy(grain)
+            .OfType<ConstructorInfo>()
+            .Select(static constructor => constructor.DeclaringType!)
+            .Where(static type =>
+                type.IsAssignableTo(typeof(Exception))
+                && !type.IsGenericType
+                && !TypeNames.IsOfPlatform(type)
+                && !TypeNames.IsOurs(type)
+            )
+            .Distinct()
+            .OrderBy(static type => type.FullName, StringComparer.Ordinal);
+
+    private static IEnumerable<MethodBase> CalledBy(GrainClass grain) =>
+        TypeNames
+            .AncestorsOf(grain.Type)
+            .TakeWhile(static ancestor => !TypeNames.IsOurs(ancestor))
+            .SelectMany(static ancestor => CalledIn(ancestor, ancestor.GenericTypeArguments));
+
     /// <summary>
     /// <c>Publish</c> is protected, so only a class and its nested types can call it. Those hold its lambdas and async
     /// methods.
     /// </summary>
     /// <param name="outerArguments">The type arguments of the grain class, which its nested types share.</param>
-    private static IEnumerable<Type> DeclaredIn(Type type, Type[] outerArguments)
+    private static IEnumerable<MethodBase> CalledIn(Type type, Type[] outerArguments)
     {
         Type[] arguments = [.. outerArguments, .. type.GetGenericArguments()[outerArguments.Length..]];
         var own =
             from method in type.GetMethods(TypeMember.Own | BindingFlags.Static)
             from instruction in ILInstruction.Decode(method.GetMethodBody()?.GetILAsByteArray() ?? [])
             where instruction.Code.OperandType == OperandType.InlineMethod
-            let called = type.Module.ResolveMethod(instruction.Operand, arguments, method.GetGenericArguments())!
-            where
-                called is { Name: "Publish", DeclaringType: { } owner }
-                && TypeNames.IsOurs(owner)
-                && owner.IsAssignableTo(typeof(IGrainInstance))
-            select called.GetGenericArguments()[0];
-        return own.Concat(type.GetNestedTypes(TypeMember.Own).SelectMany(nested => DeclaredIn(nested, outerArguments)));
+            select type.Module.ResolveMethod(instruction.Operand, arguments, method.GetGenericArguments())!;
+        return own.Concat(type.GetNestedTypes(TypeMember.Own).SelectMany(nested => CalledIn(nested, outerArguments)));
     }
 }

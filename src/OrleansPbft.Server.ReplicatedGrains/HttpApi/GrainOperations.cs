@@ -25,6 +25,9 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
     private readonly IDictionary<string, IOpenApiSchema> _schemas = document.Components!.Schemas!;
     private string? _sealed;
 
+    /// <summary>True to also type reads and errors, and to leave out what only the operator can reach.</summary>
+    public bool IsForPartners { get; init; }
+
     /// <summary>
     /// Replaces the generic operation of <see cref="Route"/> with one operation for each grain method. Each inherits
     /// the generic operation's parameters and error responses.
@@ -43,7 +46,8 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
         foreach (var grain in classes)
         {
             Array.ForEach(grain.Indexes, AddIndex);
-            AddEvents(grain);
+            if (!IsForPartners || grain.ReadersOf(GrainData.Events) is not [])
+                AddEvents(grain);
             foreach (var method in CallableMethodsOf(grain))
             {
                 var title = ToIdentifier(grain.Name + method.Name);
@@ -66,16 +70,43 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
                         : null,
                     Responses = responses,
                 };
+                DescribeRoles(operation, grain.Get(method.Name).Rule);
                 AddOperation(HttpMethod.Post, [grain.Name, method.Name], operation);
             }
         }
+
+        if (IsForPartners)
+            AddReadsAndErrors([.. classes]);
     }
 
     [GeneratedRegex("[^A-Za-z0-9_]+", RegexOptions.NonBacktracking)]
     private static partial Regex NotInNames();
 
-    private static IEnumerable<GrainMethod> CallableMethodsOf(GrainClass grain) =>
-        grain.Methods.Where(static entry => !entry.Rule.IsOnlyForGrains).Select(static entry => entry.Method);
+    /// <summary>In <c>x-roles</c>, the caller needs one role of each list. An empty list admits every caller with a name.</summary>
+    private static void DescribeRoles(OpenApiOperation operation, AccessRule rule)
+    {
+        var needs = rule
+            .Roles.Select(static roles => roles is [] ? "a name" : $"the role {string.Join(" or ", roles)}")
+            .Distinct();
+        operation.Description = needs.Any()
+            ? $"The caller needs {string.Join(", and ", needs)}."
+            : "Everybody may call this.";
+        operation.Extensions = new Dictionary<string, IOpenApiExtension>
+        {
+            ["x-roles"] = new JsonNodeExtension(
+                new JsonArray([
+                    .. rule.Roles.Select(static roles => new JsonArray([
+                        .. roles.Select(static role => (JsonNode)role),
+                    ])),
+                ])
+            ),
+        };
+    }
+
+    private IEnumerable<GrainMethod> CallableMethodsOf(GrainClass grain) =>
+        from entry in grain.Methods
+        where !entry.Rule.IsOnlyForGrains && !(IsForPartners && entry.Method.TakesObservers)
+        select entry.Method;
 
     /// <summary>True if an object may lack the member, whichever of the derived classes it has.</summary>
     private static bool HasDefault(IObjectCodec codec, TypeMember member) =>
@@ -317,16 +348,18 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
     /// because openapi-typescript would then require the member again.
     /// </remarks>
     private IEnumerable<SchemaMember> MembersOf(IObjectCodec codec) =>
-        codec.Members.Members.Zip(codec.Members.Children, (member, child) =>
+        MembersOf(codec.Type, codec.Members, member =>
+            !(_inArguments.Contains(codec.Type) && HasDefault(codec, member))
+        );
+
+    private IEnumerable<SchemaMember> MembersOf(Type owner, MemberSet members, Func<TypeMember, bool> isRequired) =>
+        members.Members.Zip(members.Children, (member, child) =>
             new SchemaMember(
                 member.Name,
                 member.Parameter is { } held && child.Codec is not IUnionCodec
                     ? ValueOf(child.Codec, _nullability.Create(held))
-                    : SchemaOf(
-                        child.Codec,
-                        TypeNames.IsOfPlatform(codec.Type) ? null : _nullability.Create(member.Field)
-                    ),
-                IsRequired: !(_inArguments.Contains(codec.Type) && HasDefault(codec, member))
+                    : SchemaOf(child.Codec, TypeNames.IsOfPlatform(owner) ? null : _nullability.Create(member.Field)),
+                isRequired(member)
             )
         );
 }

@@ -104,6 +104,10 @@ internal static class GrainsApi
             .Produces<EntryPageDocument>()
             .WithSummary("A page of one of a grain's durable collections.")
             .WithDescription("The range parameters select the collection's keys.");
+        data.MapGet("/{grain}/entries/{collection}", ReadEntriesAsync)
+            .AllowApplication()
+            .Produces<EntryPageDocument>()
+            .WithSummary("A page of one of a grain's durable collections, at a path that a schema can describe.");
         data.MapGet("/{grain}/events", WatchAsync)
             .AllowApplication()
             .Produces<string>(contentType: "text/event-stream")

@@ -34,9 +34,11 @@ internal static class GrainsHttpApi
                 static (document, context, _) =>
                 {
                     Complete(document.Components!.Schemas!);
-                    new GrainOperations(document).Add(
-                        context.ApplicationServices.GetRequiredService<SiloServices>().GrainClasses.All
-                    );
+                    var services = context.ApplicationServices;
+                    if (services.GetService<GrainsDocument>() is { } own)
+                        own.Complete(document);
+                    else
+                        new GrainOperations(document).Add(services.GetRequiredService<SiloServices>().GrainClasses.All);
                     return Task.CompletedTask;
                 }
             ));

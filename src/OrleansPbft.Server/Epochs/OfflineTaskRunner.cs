@@ -25,6 +25,11 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
         {
             if (task.OnlyIdentifies)
                 return Identify();
+            if (task.DescribesGrains)
+                return new([], [], [])
+                {
+                    OpenApi = IGrainsModule.Deployed?.DescribeGrainsAsync(provider).GetAwaiter().GetResult(),
+                };
             using var storage = new RecoveryStorage();
             var progress = new OfflineProgress(line => OfflineTask.WriteProgress(directory, line));
             if (task.Import is not null)

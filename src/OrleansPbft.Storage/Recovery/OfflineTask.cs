@@ -55,6 +55,9 @@ internal sealed record OfflineTask(RecoverySources Sources, bool IsRecovery)
     /// <summary>True to read no data, and only report the program of the services that the executable selects.</summary>
     public bool OnlyIdentifies { get; init; }
 
+    /// <summary>True to read no data, and only describe the program's grains in <see cref="OfflineResult.OpenApi"/>.</summary>
+    public bool DescribesGrains { get; init; }
+
     /// <summary>If the task is to serve the <see cref="RehearsalFolder"/>, the address to listen at.</summary>
     public string? RehearsalUrl { get; init; }
 
@@ -108,6 +111,8 @@ internal sealed record OfflineResult(Dictionary<string, string> Program, string[
 
     /// <summary>After an import, the result of <see cref="KeyInheritance.Apply"/>.</summary>
     public EarlierKey[]? EarlierKeys { get; init; }
+
+    public string? OpenApi { get; init; }
 
     /// <summary>The address of a rehearsal, which keeps running after it has written its result.</summary>
     public string? Endpoint { get; init; }

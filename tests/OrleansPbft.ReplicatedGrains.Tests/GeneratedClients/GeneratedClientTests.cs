@@ -15,9 +15,9 @@ namespace OrleansPbft.ReplicatedGrains.Tests.GeneratedClients;
 public sealed class GeneratedClientTests : IAsyncLifetime
 {
     private const string Folder = "OrleansPbft.ReplicatedGrains.Tests/GeneratedClients";
-    private const string Compiler = "node_modules/typescript/bin/tsc";
+    internal const string Compiler = "node_modules/typescript/bin/tsc";
 
-    private static readonly NodeProject TypeScript = new($"{Folder}/typescript-client");
+    internal static readonly NodeProject TypeScript = new($"{Folder}/typescript-client");
     private static readonly NodeProject Package = new("../src/OrleansPbft.TypeScript");
 
     private readonly DirectoryInfo _temporary = Directory.CreateTempSubdirectory("pbft-client-");
@@ -109,7 +109,7 @@ public sealed class GeneratedClientTests : IAsyncLifetime
     [Trait("Category", "Nightly")]
     public Task An_NSwag_client_without_options_keeps_types_and_digits() => RunNSwagClientAsync("NEWTONSOFT_JSON");
 
-    private static async Task<string> RunNodeAsync(string script, string[] arguments) =>
+    internal static async Task<string> RunNodeAsync(string script, string[] arguments) =>
         await OutputOfAsync(await TypeScript.StartAsync(script, arguments));
 
     private static async Task<string> OutputOfAsync(ProgramProcess started)

@@ -1,4 +1,6 @@
 using System.Text.Json.Serialization;
+using Microsoft.AspNetCore.Authorization;
+using Microsoft.Extensions.DependencyInjection;
 using Orleans.Concurrency;
 
 namespace OrleansPbft.ReplicatedGrains.Tests.GeneratedClients;
@@ -132,4 +134,40 @@ public sealed class OrderDesk : ReplicatedGrain, IOrderDesk
 
     public Task<string?> Describe(Dictionary<string, Urgency>? urgencies) =>
         Task.FromResult(urgencies?.Values.Single().ToString());
+}
+
+/// <summary>Has each kind of data that only the partners' document types.</summary>
+public interface IOrderBook : IReplicatedGrain, IGrainWithStringKey
+{
+    Task File(Order order);
+
+    [Authorize(Roles = "clerk, boss")]
+    Task Close();
+}
+
+public sealed class OrderBookState
+{
+    public decimal Turnover { get; set; }
+}
+
+[AllowAnonymous, AllowRead(GrainData.Keys | GrainData.State | GrainData.Events)]
+public sealed class OrderBook(
+    [FromKeyedServices("orders")] IReplicatedDictionary<long, Order> orders,
+    [FromKeyedServices("prices")] IReplicatedList<decimal> prices
+) : ReplicatedGrain<OrderBookState>, IOrderBook
+{
+    private Order? _last;
+
+    [Indexed]
+    public long? LastId => _last?.Id;
+
+    public Task File(Order order)
+    {
+        _last = orders.TryAdd(order.Id, new()) ? order : throw new RenumberingException(order.Id);
+        prices.Add(State.Turnover += order.Prices[0]);
+        Publish(new Cash(order.Id));
+        return Task.CompletedTask;
+    }
+
+    public Task Close() => Task.CompletedTask;
 }
