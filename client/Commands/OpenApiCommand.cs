@@ -1,7 +1,5 @@
-using System.CommandLine;
 using System.Text;
 using OrleansPbft.ClientConsole.Backups;
-using OrleansPbft.Security;
 using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Commands;

@@ -1,7 +1,6 @@
 using Microsoft.AspNetCore.Mvc;
 using Microsoft.OpenApi;
 using OrleansPbft.Client;
-using OrleansPbft.GrainStore;
 using OrleansPbft.ReplicatedGrains;
 using static OrleansPbft.Server.ApiSchemas;
 

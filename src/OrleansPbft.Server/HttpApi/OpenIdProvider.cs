@@ -9,10 +9,6 @@ using Microsoft.Extensions.Options;
 using Microsoft.IdentityModel.Protocols;
 using Microsoft.IdentityModel.Protocols.OpenIdConnect;
 using Microsoft.IdentityModel.Tokens;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
-using OrleansPbft.Node;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 

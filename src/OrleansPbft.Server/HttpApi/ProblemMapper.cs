@@ -3,8 +3,6 @@ using System.Text.Json;
 using Microsoft.AspNetCore.Diagnostics;
 using Microsoft.AspNetCore.Mvc;
 using OrleansPbft.AspNetCore;
-using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 
