@@ -229,7 +229,7 @@ public sealed class TableCommandTests(TableCommandTests.Cluster cluster) : IClas
     }
 
     /// <summary>The grains' assembly has no generated manifest, so that no other silo of this process runs them.</summary>
-    private static void AddGrains(ISiloBuilder silo) =>
+    internal static void AddGrains(ISiloBuilder silo) =>
         silo.Services.Configure<TypeManifestOptions>(static manifest =>
             manifest.InterfaceImplementations.UnionWith([typeof(Deed), typeof(Till)])
         );
