@@ -140,8 +140,10 @@ public sealed class PilotTests : IAsyncDisposable
         ]);
         Assert.Matches(@"Inherited: old keys(.|\n)*clerk@port", report);
         Assert.DoesNotContain("--silo-id", report, StringComparison.Ordinal); // the export names the pilot's silo
-        foreach (var name in Founders.Concat(Founders[..^1]))
+        foreach (var name in Founders)
             await RunAsync("keys", "sign", PathOf("imported/cluster.json"), $"--folder={PathOf(name)}");
+        foreach (var name in Founders[..^1])
+            File.Copy(PathOf("imported/cluster.json"), PathOf($"{name}/cluster.json"));
         _members.AddRange(Founders[..^1].Select(name => ProgramProcess.Start("Harbour", ["--config", PathOf(name)])));
         await RunAsync(
             "keys",

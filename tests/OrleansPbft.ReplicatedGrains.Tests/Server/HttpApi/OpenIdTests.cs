@@ -147,7 +147,6 @@ public sealed partial class OpenIdTests : IDisposable
             )
             .Where(static line =>
                 !line.Contains("/v1/grains", StringComparison.Ordinal)
-                && !line.Contains("/v1/clients/connect", StringComparison.Ordinal)
             )
             .Concat(["GET /v1/grains/clients", "GET /v1/grains/calls", "GET /v1/grains/outcomes?id=a"])
             .ToList();
