@@ -2,6 +2,7 @@ using System.Text;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
+using OrleansPbft.Services;
 using OrleansPbft.Testing;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
