@@ -44,7 +44,7 @@ internal sealed record OutboxRequest(
         )
         {
             Class = c.Of("class"u8, r?.Class, Presence.Optional),
-            Domain = c.Of("domain"u8, r?.Domain, Presence.Optional),
+            Domain = c.Of("domain"u8, r?.Domain, Presence.Added),
         };
 
     /// <summary>

@@ -21,7 +21,7 @@ internal sealed class GrainsDocument(IReadOnlyList<GrainClass> classes)
         builder.Services.AddSingleton<SiloServices>(static _ =>
             throw new InvalidOperationException("No handler runs here.")
         );
-        builder.AddHttpApi(new(), isFederation: false);
+        builder.AddHttpApi(new(), isFederation: true); // which leaves the ports alone
         await using var server = builder.Build();
         server.MapKeyValueApi(); // the transformers complete its schemas too
         server.MapGrainsApi();
