@@ -148,6 +148,8 @@ public interface IOrderBook : IReplicatedGrain, IGrainWithStringKey
 public sealed class OrderBookState
 {
     public decimal Turnover { get; set; }
+
+    public Sealed<long>? Reserve { get; set; }
 }
 
 [AllowAnonymous, AllowRead(GrainData.Keys | GrainData.State | GrainData.Events)]

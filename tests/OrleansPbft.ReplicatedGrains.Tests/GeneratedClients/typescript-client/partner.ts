@@ -11,6 +11,7 @@ const file = (body: paths['/v1/grains/OrderBook/File']['post']['requestBody']['c
 await file({ order: {} });
 const state = (await client.GET('/v1/grains/OrderBook/state', { params })).data!;
 console.log(`state: ${BigInt(state.$fields!.last!.id!)} ${state.state!.turnover} ${state.orders!.count}`);
+void state.state!.reserve?.sealedFor.join();
 // @ts-expect-error: the state has no such member.
 void state.state!.profit;
 
