@@ -302,7 +302,7 @@ internal static partial class Log
     public static partial void OrleansClientRefused(this ILogger log, string more);
 
     [LoggerMessage(
-        1479,
+        1480,
         LogLevel.Warning,
         "No user can sign in, because the keys of the provider {Issuer} cannot be fetched. {Problem}{More}"
     )]

@@ -205,14 +205,13 @@ internal sealed record GrainCall(
     /// <param name="seen">The <see cref="FeedAnswer{T}.Latest"/> of the previous call; null for none.</param>
     /// <param name="after">The position; null for an empty page at the end of the feed.</param>
     public static GrainCall ReadChanges(string[] sources, EventPosition? seen, EventPosition? after) =>
-        With(nameof(ReadChanges), sources, seen, after, true); // the flag accepts FeedAnswer.Owners
+        With(nameof(ReadChanges), sources, seen, after);
 
     /// <summary>Asks for a <see cref="FeedAnswer{T}"/> with the next <see cref="ScanPage"/> of all stored data.</summary>
     /// <param name="after">The previous page's <see cref="ScanPage.Next"/>; empty for the first page.</param>
-    /// <param name="only">The path of the only grain to read; null for all.</param>
     /// <inheritdoc cref="ReadChanges"/>
-    public static GrainCall ScanValues(string[] sources, EventPosition? seen, string after, string? only = null) =>
-        With(nameof(ScanValues), sources, seen, after, true, only);
+    public static GrainCall ScanValues(string[] sources, EventPosition? seen, string after) =>
+        With(nameof(ScanValues), sources, seen, after);
 
     /// <summary>Asks for the <see cref="ValuePart"/> that begins at an offset in one value.</summary>
     /// <param name="key">The key of the grain's record or of the collection entry in the replicated state.</param>
@@ -223,7 +222,7 @@ internal sealed record GrainCall(
     /// </param>
     /// <inheritdoc cref="ReadChanges"/>
     public static GrainCall ReadValue(string source, EventPosition? seen, string key, int offset, string? digest) =>
-        With(nameof(ReadValue), new[] { source }, seen, key, offset, digest, true);
+        With(nameof(ReadValue), new[] { source }, seen, key, offset, digest);
 
     /// <summary>Asks whether a request in the grains' outbox is still waiting for the answer of a member.</summary>
     public static GrainCall IsWaiting(Guid request, string member) => With(nameof(IsWaiting), request, member);
@@ -336,6 +335,10 @@ internal sealed record GrainCall(
     /// history. A rolling restart from that release needs them, and later silos ignore them.
     /// </summary>
     public GrainCall InFull() => this with { Args = [.. Args, .. With(Call, true, true).Args] };
+
+    /// <summary>Lets a query of the change feed accept <see cref="FeedAnswer{T}.Owners"/>. A silo of 1.0.0 ignores that.</summary>
+    /// <param name="only">For a scan, the path of the only grain to read; null for all.</param>
+    public GrainCall AsOwner(string? only = null) => this with { Args = [.. Args, .. With(Call, true, only).Args] };
 
     public byte[] Encode()
     {

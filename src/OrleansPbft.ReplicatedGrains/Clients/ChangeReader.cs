@@ -51,13 +51,15 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
 
     /// <summary>Returns the end of the feed. Throws unless the sources exist, and the client may read them.</summary>
     public async Task<EventPosition> GetLatestAsync(CancellationToken cancellationToken) =>
-        (await AskAsync<ChangePage>(GrainCall.ReadChanges(sources, Seen, after: null), cancellationToken)).Position;
+        (
+            await AskAsync<ChangePage>(GrainCall.ReadChanges(sources, Seen, after: null).AsOwner(), cancellationToken)
+        ).Position;
 
     /// <summary>Asks which <see cref="Owners"/> the client has now.</summary>
     public async Task<string?[]?> GetOwnersAsync(CancellationToken cancellationToken) =>
         (
             await SendAsync<FeedAnswer<ChangePage>>(
-                GrainCall.ReadChanges(sources, seen: null, after: null),
+                GrainCall.ReadChanges(sources, seen: null, after: null).AsOwner(),
                 cancellationToken
             )
         ).Owners;
@@ -68,7 +70,7 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
         CancellationToken cancellationToken
     )
     {
-        var page = await AskAsync<ChangePage>(GrainCall.ReadChanges(sources, Seen, after), cancellationToken);
+        var page = await AskAsync<ChangePage>(GrainCall.ReadChanges(sources, Seen, after).AsOwner(), cancellationToken);
         if (page.IsExpired || after == _tooLargeAfter)
             return null;
         List<GrainPath> handedOver = [];
@@ -108,7 +110,7 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
     )
     {
         var page = await AskAsync<ScanPage>(
-            GrainCall.ScanValues(sources, Seen, after, only?.ToString()),
+            GrainCall.ScanValues(sources, Seen, after).AsOwner(only?.ToString()),
             cancellationToken
         );
         return (await CompleteAsync(page.Values, end: null, handedOver: [], cancellationToken), page.Next);
@@ -117,7 +119,7 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
     /// <summary>Reads the time before which the entries of a history have expired; null if they never expire.</summary>
     public async Task<DateTimeOffset?> ReadHorizonAsync(string source, CancellationToken cancellationToken)
     {
-        var call = GrainCall.ReadValue(source, Seen, HistoryFeed.HorizonKey, offset: 0, digest: null);
+        var call = GrainCall.ReadValue(source, Seen, HistoryFeed.HorizonKey, offset: 0, digest: null).AsOwner();
         return (await AskAsync<ValuePart>(call, cancellationToken, source)).Bytes is { } json
             ? HistoryJson.Decode<DateTimeOffset>(json)
             : null;
@@ -134,7 +136,7 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
         // such a value will be read again.
         var whole = await ValueParts.ReadAsync(
             (offset, digest, stop) =>
-                GrainCall.ReadValue(source, Seen, location.Text, offset, digest) is var call && digest is null
+                GrainCall.ReadValue(source, Seen, location.Text, offset, digest).AsOwner() is var call && digest is null
                     ? AskAsync<ValuePart>(call, stop, source)
                     : SendAsync<ValuePart>(call, stop),
             cancellationToken

@@ -172,7 +172,7 @@ public sealed class OwnedProjectionTests : IAsyncDisposable
         ChangePage Read(EventPosition? after) =>
             ServiceJson
                 .Decode<FeedAnswer<ChangePage>>(
-                    grains.Call(GrainCall.ReadChanges(Sources, seen: null, after), ann).Data.Span
+                    grains.Call(GrainCall.ReadChanges(Sources, seen: null, after).AsOwner(), ann).Data.Span
                 )
                 .Content!;
     }

@@ -17,7 +17,7 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes, Grain
     public const string Owned = "$owned";
 
     /// <summary>Precedes a grain's path in the key of an entry that <see cref="RecordHandover"/> appends, and in a page.</summary>
-    public const string Handover = OwnerRows.Prefix;
+    public const string Handover = OwnerIndex.Prefix;
 
     /// <summary>FormatVersion 1 has fed no state that has its default, so raising the version fills all tables again.</summary>
     private const string Defaults = "$defaults";

@@ -89,16 +89,13 @@ public sealed partial class OwnerTests
             {
                 GrainCall.ListKeys("Deal", after: null, limit: 1),
                 GrainCall.ReadEvents("Deal", key: null, after: null),
-                AsIn100(GrainCall.ScanValues(["Deal/$fields"], seen: null, after: ""), 3),
-                AsIn100(GrainCall.ReadChanges(["Deal/$fields"], seen: null, after: null), 3),
-                AsIn100(GrainCall.ReadValue("Deal/$fields", seen: null, "Deal/d", offset: 0, digest: null), 5),
+                GrainCall.ScanValues(["Deal/$fields"], seen: null, after: ""),
+                GrainCall.ReadChanges(["Deal/$fields"], seen: null, after: null),
+                GrainCall.ReadValue("Deal/$fields", seen: null, "Deal/d", offset: 0, digest: null),
                 GrainCall.FindKeys("Deal", "First", RangeQuery.All, after: null, limit: 1),
             }
         )
             Assert.False(await IsAllowedAsync(_tester, call), call.Call);
-
-        // A projection of 1.0.0 asks for the changes of all grains.
-        static GrainCall AsIn100(GrainCall call, int arguments) => call with { Args = call.Args[..arguments] };
     }
 
     [Fact]

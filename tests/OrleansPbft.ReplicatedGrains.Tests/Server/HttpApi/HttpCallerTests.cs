@@ -209,6 +209,7 @@ public sealed partial class HttpCallerTests(CallerEchoSilo silo) : IClassFixture
                 "GET /v1/grains/caller",
                 "GET /v1/grains/outcome",
                 "GET /v1/grains/{grain}/entries",
+                "GET /v1/grains/{grain}/entries/{collection}",
                 "GET /v1/grains/{grain}/events",
                 "GET /v1/grains/{grain}/history",
                 "GET /v1/grains/{grain}/indexes",
