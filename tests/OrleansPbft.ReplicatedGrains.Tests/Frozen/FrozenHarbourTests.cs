@@ -49,8 +49,11 @@ public sealed class FrozenHarbourTests : IDisposable
 
         var recorded = replays.SelectMany(static replay => replay.RowKeys).Select(GrainRows.KindOf);
 
-        // Only an import writes the silos' keys, and no recorded cluster began with one.
-        Assert.Equal([SiloKeys.RowKey], GrainRows.All.Except(recorded).Select(static kind => kind!.Prefix));
+        // Only an import writes the silos' keys, and no recorded cluster began with one. No release has the other two.
+        Assert.Equal(
+            [GrainRows.SealingKeys, SiloKeys.RowKey, OwnerIndex.Prefix],
+            GrainRows.All.Except(recorded).Select(static kind => kind!.Prefix)
+        );
     }
 
     /// <summary>The third set needs FormatVersion 2, which rc.4 lacks.</summary>
