@@ -50,14 +50,12 @@ internal sealed class CircleCaller(CircleChannel channel, Func<Keyring> keyring,
 
     /// <exception cref="PbftTimeoutException">The calls were not settled in time. The message names the silent parties.</exception>
     public async Task<BundleAnswer> SubmitAsync(
-        ClientId client,
         Bytes[] operations,
         TimeSpan timeout,
         CancellationToken cancellationToken
     )
     {
         var pending = new Pending(
-            client,
             Activity.Current is { IdFormat: ActivityIdFormat.W3C } span ? span.Id : null,
             operations
         );
@@ -365,7 +363,7 @@ internal sealed class CircleCaller(CircleChannel channel, Func<Keyring> keyring,
 
         private readonly int _operations;
 
-        public Pending(ClientId client, string? traceParent, Bytes[] operations)
+        public Pending(string? traceParent, Bytes[] operations)
             : base(TaskCreationOptions.RunContinuationsAsynchronously)
         {
             var bytes = 0;
@@ -375,7 +373,7 @@ internal sealed class CircleCaller(CircleChannel channel, Func<Keyring> keyring,
                     .Take(PrivateRequest.MaxOperations)
                     .TakeWhile((one, index) => (bytes += one.Length + OperationBytes) <= MaxCallBytes || index == 0),
             ];
-            (Request, _operations) = (new(client, traceParent, fitting), operations.Length);
+            (Request, _operations) = (new(traceParent, fitting), operations.Length);
             Size = RequestBytes + fitting.Sum(static one => one.Length + OperationBytes);
         }
 

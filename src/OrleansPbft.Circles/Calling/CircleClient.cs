@@ -1,22 +1,19 @@
 namespace OrleansPbft.Circles;
 
 /// <summary>What a <see cref="CircleClient"/> calls: a party's host, or a guest.</summary>
-/// <remarks>The default client id stands for the participant itself.</remarks>
 internal interface ICircleEndpoint
 {
-    Task<BundleAnswer> SubmitAsync(ClientId client, Bytes[] operations, CancellationToken cancellationToken);
+    Task<BundleAnswer> SubmitAsync(Bytes[] operations, CancellationToken cancellationToken);
 
-    Task<BundleAnswer> QueryAsync(ClientId client, Bytes[] operations, CancellationToken cancellationToken);
+    Task<BundleAnswer> QueryAsync(Bytes[] operations, CancellationToken cancellationToken);
 
-    Task WaitAsync(ClientId client, Bytes operation, CancellationToken cancellationToken);
+    Task WaitAsync(Bytes operation, CancellationToken cancellationToken);
 }
 
 /// <summary>Calls the private grains of one circle.</summary>
-/// <param name="named">A client that the participant has named; the default for the participant itself.</param>
-internal sealed class CircleClient(ICircleEndpoint endpoint, string participant, ClientId named, TimeProvider time)
-    : IPbftClient
+internal sealed class CircleClient(ICircleEndpoint endpoint, string participant, TimeProvider time) : IPbftClient
 {
-    public ClientId Id { get; } = named == default ? IdOf(participant) : named;
+    public ClientId Id { get; } = IdOf(participant);
 
     public IPbftClient Signer => this;
 
@@ -36,15 +33,15 @@ internal sealed class CircleClient(ICircleEndpoint endpoint, string participant,
     public Task<BundleAnswer> SubmitAsync(
         IReadOnlyList<Bytes> operations,
         CancellationToken cancellationToken = default
-    ) => endpoint.SubmitAsync(named, Copy(operations), cancellationToken);
+    ) => endpoint.SubmitAsync(Copy(operations), cancellationToken);
 
     public Task<BundleAnswer> QueryAsync(
         IReadOnlyList<Bytes> operations,
         CancellationToken cancellationToken = default
-    ) => endpoint.QueryAsync(named, Copy(operations), cancellationToken);
+    ) => endpoint.QueryAsync(Copy(operations), cancellationToken);
 
     public Task WaitAsync(Bytes operation, CancellationToken cancellationToken) =>
-        endpoint.WaitAsync(named, operation, cancellationToken);
+        endpoint.WaitAsync(operation, cancellationToken);
 
     public Task<Receipt> GetReceiptAsync(long ledgerIndex, CancellationToken cancellationToken = default) =>
         throw new NotSupportedException(

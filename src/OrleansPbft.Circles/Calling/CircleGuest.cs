@@ -32,7 +32,7 @@ public sealed class CircleGuest : IAsyncDisposable, ICircleEndpoint
             if (Channel.View is not null)
                 _caller.Sending.Wake();
         };
-        Client = new CircleClient(this, _keyring.Seats[0].Name, named: default, time ?? TimeProvider.System);
+        Client = new CircleClient(this, _keyring.Seats[0].Name, time ?? TimeProvider.System);
     }
 
     /// <summary>The client for private grains.</summary>
@@ -68,24 +68,17 @@ public sealed class CircleGuest : IAsyncDisposable, ICircleEndpoint
         }
     }
 
-    Task<BundleAnswer> ICircleEndpoint.SubmitAsync(
-        ClientId client,
-        Bytes[] operations,
-        CancellationToken cancellationToken
-    )
+    Task<BundleAnswer> ICircleEndpoint.SubmitAsync(Bytes[] operations, CancellationToken cancellationToken)
     {
-        var answer = _caller.SubmitAsync(client, operations, Timeout, cancellationToken);
+        var answer = _caller.SubmitAsync(operations, Timeout, cancellationToken);
         _watching.Wake();
         return answer;
     }
 
-    Task<BundleAnswer> ICircleEndpoint.QueryAsync(
-        ClientId client,
-        Bytes[] operations,
-        CancellationToken cancellationToken
-    ) => ((ICircleEndpoint)this).SubmitAsync(client, operations, cancellationToken);
+    Task<BundleAnswer> ICircleEndpoint.QueryAsync(Bytes[] operations, CancellationToken cancellationToken) =>
+        ((ICircleEndpoint)this).SubmitAsync(operations, cancellationToken);
 
-    Task ICircleEndpoint.WaitAsync(ClientId client, Bytes operation, CancellationToken cancellationToken) =>
+    Task ICircleEndpoint.WaitAsync(Bytes operation, CancellationToken cancellationToken) =>
         Task.Delay(GrainClient.PollInterval, cancellationToken);
 
     /// <summary>Adds the circle's next charter, with new keys if it has any.</summary>

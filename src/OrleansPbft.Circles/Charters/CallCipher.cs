@@ -4,9 +4,8 @@ using System.Text;
 namespace OrleansPbft.Circles;
 
 /// <summary>Operations of one caller, which run in order.</summary>
-/// <param name="Client">A client that the submitter has named; the default for the submitter itself.</param>
 /// <param name="TraceParent">The caller's W3C trace context, which no silo may see; null for none.</param>
-internal sealed record PrivateRequest(ClientId Client, string? TraceParent, Bytes[] Operations)
+internal sealed record PrivateRequest(string? TraceParent, Bytes[] Operations)
 {
     /// <summary>The most operations of one submission.</summary>
     public const int MaxOperations = 1024;
@@ -23,7 +22,6 @@ internal sealed class CallCipher(byte[] key)
         plain.WriteVarint(requests.Count);
         foreach (var request in requests)
         {
-            plain.WritePrefixed(request.Client == default ? [] : Encoding.ASCII.GetBytes($"{request.Client}"));
             plain.WritePrefixed(Encoding.ASCII.GetBytes(request.TraceParent ?? ""));
             plain.WriteVarint(request.Operations.Length);
             foreach (var operation in request.Operations)
@@ -42,15 +40,13 @@ internal sealed class CallCipher(byte[] key)
             var requests = new PrivateRequest[ReadCount(ref reader, PrivateRequest.MaxOperations)];
             for (int i = 0, room = PrivateRequest.MaxOperations; i < requests.Length; i++)
             {
-                var (named, trace) = (ReadText(ref reader), ReadText(ref reader));
+                var trace = reader.ReadPrefixed() is { IsEmpty: false } text
+                    ? Encoding.ASCII.GetString(text.Span)
+                    : null;
                 var operations = new Bytes[ReadCount(ref reader, room)];
                 for (var j = 0; j < operations.Length; j++, room--)
                     operations[j] = reader.ReadPrefixed();
-                var client =
-                    named is null ? default
-                    : ClientId.TryParse(named, out var parsed) ? parsed
-                    : throw new FormatException();
-                requests[i] = new(client, trace, operations);
+                requests[i] = new(trace, operations);
             }
 
             return requests;
@@ -96,9 +92,6 @@ internal sealed class CallCipher(byte[] key)
 
     private static int ReadCount(ref WireReader reader, int max) =>
         reader.ReadVarint() is >= 0 and var count && count <= max ? (int)count : throw new FormatException();
-
-    private static string? ReadText(ref WireReader reader) =>
-        reader.ReadPrefixed() is { IsEmpty: false } text ? Encoding.ASCII.GetString(text.Span) : null;
 
     private byte[] Seal(Guid id, ReadOnlySpan<byte> kind, ArrayBufferWriter<byte> plain)
     {

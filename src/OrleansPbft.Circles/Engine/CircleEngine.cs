@@ -69,7 +69,7 @@ internal sealed class CircleEngine : ICircleEndpoint, IDisposable
         _caller.Admitted += _following.Wake;
         Channel.Changed += () =>
             Array.ForEach([_following, _caller.Sending, _confirmer.Sending], static loop => loop.Wake());
-        Client = ClientFor(default);
+        Client = new CircleClient(this, Name, _time);
     }
 
     /// <summary>Calls as the party itself, or for one of its users.</summary>
@@ -118,9 +118,6 @@ internal sealed class CircleEngine : ICircleEndpoint, IDisposable
                 OnCall = OnCall,
             });
 
-    /// <summary>Calls as a client that the party has named. Whoever gets this must have authenticated that client.</summary>
-    public IPbftClient ClientFor(ClientId named) => new CircleClient(this, Name, named, _time);
-
     /// <summary>Adds the circle's next or previous charter, and further keys. The host approves the next charter.</summary>
     /// <exception cref="ArgumentException">The charter is of another circle.</exception>
     public void Accept(Charter other, CircleKeys? keys = null)
@@ -144,21 +141,6 @@ internal sealed class CircleEngine : ICircleEndpoint, IDisposable
         {
             _turn.Release();
             _following.Wake();
-        }
-    }
-
-    /// <summary>Answers a built-in read from the local copy, for the operator. It asks neither the cluster nor a rule of access.</summary>
-    /// <exception cref="OperationRejectedException">The call is malformed, or the host has no rows that its program can read.</exception>
-    public async Task<Bytes> InspectAsync(GrainCall query)
-    {
-        await _turn.WaitAsync();
-        try
-        {
-            return await Follower.InspectAsync(_keyring, query);
-        }
-        finally
-        {
-            _turn.Release();
         }
     }
 
@@ -204,24 +186,15 @@ internal sealed class CircleEngine : ICircleEndpoint, IDisposable
         Follower.Save();
     }
 
-    Task<BundleAnswer> ICircleEndpoint.SubmitAsync(
-        ClientId client,
-        Bytes[] operations,
-        CancellationToken cancellationToken
-    ) => _caller.SubmitAsync(client, operations, Timeout, cancellationToken);
+    Task<BundleAnswer> ICircleEndpoint.SubmitAsync(Bytes[] operations, CancellationToken cancellationToken) =>
+        _caller.SubmitAsync(operations, Timeout, cancellationToken);
 
-    Task<BundleAnswer> ICircleEndpoint.QueryAsync(
-        ClientId client,
-        Bytes[] operations,
-        CancellationToken cancellationToken
-    ) => ReadAsync(new(client, operations), cancellationToken);
+    Task<BundleAnswer> ICircleEndpoint.QueryAsync(Bytes[] operations, CancellationToken cancellationToken) =>
+        ReadAsync(new(operations), cancellationToken);
 
-    async Task ICircleEndpoint.WaitAsync(ClientId client, Bytes operation, CancellationToken cancellationToken)
+    async Task ICircleEndpoint.WaitAsync(Bytes operation, CancellationToken cancellationToken)
     {
-        var (settled, read) = (
-            _settled.Task,
-            new PendingRead(client, [operation]) { IsPoll = true, NeedsHead = false }
-        );
+        var (settled, read) = (_settled.Task, new PendingRead([operation]) { IsPoll = true, NeedsHead = false });
         await ((Task)ReadAsync(read, cancellationToken)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing); // the next read reports it
         if (read.IsAwaited)
             await settled
@@ -293,14 +266,17 @@ internal sealed class CircleEngine : ICircleEndpoint, IDisposable
 
     private async Task<bool> TryAnswerAsync(PendingRead read)
     {
-        if (Follower.Status is { State: HostState.Stopped or HostState.RolledBack, Problem: var problem })
+        if (
+            Follower is
+            { IsCurrent: false, Status: { State: HostState.Stopped or HostState.RolledBack, Problem: var problem } }
+        )
             return read.TrySetException(new PbftRefusedException(503, "circle-stopped", problem!));
         if (read.Task.IsCompleted || !Follower.IsCurrent)
             return false;
-        (var results, read.IsAwaited) = await Follower.QueryAsync(read.Client, read.Operations);
+        (var results, read.IsAwaited) = await Follower.QueryAsync(read.Operations);
         return read.TrySetResult(
             results is null && !read.IsPoll
-                ? _caller.SubmitAsync(read.Client, read.Operations, Timeout, CancellationToken.None)
+                ? _caller.SubmitAsync(read.Operations, Timeout, CancellationToken.None)
                 : Task.FromResult(CircleCaller.AnswerOf(results ?? [], Follower.Status.Settled, AnswerPath.Quorum))
         );
     }
@@ -315,7 +291,7 @@ internal sealed class CircleEngine : ICircleEndpoint, IDisposable
         _poll = null;
         if (results is [{ Status: ExecutionStatus.NotAgreed }, _, ..])
         {
-            _poll = _caller.SubmitAsync(default, [Overlay.Discard], Timeout, CancellationToken.None);
+            _poll = _caller.SubmitAsync([Overlay.Discard], Timeout, CancellationToken.None);
             return true;
         }
 
@@ -333,7 +309,6 @@ internal sealed class CircleEngine : ICircleEndpoint, IDisposable
         if (now < _dueSeen.Since + (rank * PollStagger) || (_idle.Due == due && now < _idle.Until))
             return false;
         _poll = _caller.SubmitAsync(
-            default,
             [.. Enumerable.Repeat<Bytes>(GrainCall.Remind.Encode(), _pollItems)],
             Timeout,
             CancellationToken.None
@@ -345,11 +320,9 @@ internal sealed class CircleEngine : ICircleEndpoint, IDisposable
     private sealed record Failure(string Message, DateTimeOffset At);
 
     /// <remarks>Its result is a task, because a read that needs the agreed time is submitted like a write.</remarks>
-    private sealed class PendingRead(ClientId client, Bytes[] operations)
+    private sealed class PendingRead(Bytes[] operations)
         : TaskCompletionSource<Task<BundleAnswer>>(TaskCreationOptions.RunContinuationsAsynchronously)
     {
-        public ClientId Client => client;
-
         public Bytes[] Operations => operations;
 
         /// <summary>True for a long poll, which may see old rows, because its caller reads again.</summary>

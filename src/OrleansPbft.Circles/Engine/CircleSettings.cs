@@ -34,14 +34,6 @@ internal sealed class CircleSettings(Charter charter)
     public GrainSettings ForReads =>
         new($"{Cluster}", Authority, null, MemberKeys.None, MayHaveHidden: true, 0, charter.Removals);
 
-    /// <summary>Finds the client that a request runs as; null if the submitter claims a client of another participant.</summary>
-    public ClientId? Admit(ServiceState state, string submitter, ClientId named) =>
-        named == default ? CircleClient.IdOf(submitter)
-        : !IsGuest(submitter) && new ClientDirectory(state, Authority).FindStored(named)?.Domain == submitter ? named
-        : null;
-
-    public bool IsGuest(string name) => charter.Participants.Any(one => one.IsGuest && one.Name == name);
-
     /// <summary>Gives each participant its name and roles. Former participants keep their names, but their domains have no roles.</summary>
     public void Enrol(ServiceState state)
     {

@@ -43,7 +43,7 @@ internal sealed class Follower(
             _ => "The host has not reached the cluster yet.",
         };
 
-    /// <summary>True if the rows are those of the last view, and this program may read them.</summary>
+    /// <summary>True if the rows are the newest that were settled, and this program may read them.</summary>
     public bool IsCurrent { get; private set; }
 
     /// <summary>When scheduled work is due after the entries that were run, and this party's turn to poll; null if unknown.</summary>
@@ -101,15 +101,17 @@ internal sealed class Follower(
 
     /// <summary>Answers a read while <see cref="IsCurrent"/>.</summary>
     /// <inheritdoc cref="Overlay.Query" path="/returns"/>
-    public async Task<(OperationResult[]? Results, bool IsAwaited)> QueryAsync(ClientId client, Bytes[] operations)
+    public async Task<(OperationResult[]? Results, bool IsAwaited)> QueryAsync(Bytes[] operations)
     {
         try
         {
-            return await RunAsync(_overlay!.Seat, overlay => overlay.Query(client, operations));
+            return await RunAsync(_overlay!.Seat, overlay => overlay.Query(operations));
         }
         catch (Exception failure) when (failure is UnfinishedCallException or DamagedStateException)
         {
-            OnUnfinished(failure);
+            (IsCurrent, _last) = (false, null);
+            if (failure is DamagedStateException)
+                DropRows();
             return (
                 Array.ConvertAll(operations, _ => new OperationResult(
                     ExecutionStatus.NotFinished,
@@ -117,29 +119,6 @@ internal sealed class Follower(
                 )),
                 false
             );
-        }
-    }
-
-    public async Task<Bytes> InspectAsync(Keyring keyring, GrainCall query)
-    {
-        Open();
-        var seat = keyring.Seats.FindLast(seat =>
-            seat.Charter.Terms.Digest == _rows?.Position!.Charter && seat.Charter.Program == program
-        );
-        try
-        {
-            return await RunAsync(
-                seat
-                    ?? throw new OperationRejectedException(
-                        "The host has no rows that its charter and program can read."
-                    ),
-                overlay => overlay.Inspect(query)
-            );
-        }
-        catch (UnfinishedCallException failure)
-        {
-            OnUnfinished(failure);
-            throw failure.InnerException as OperationRejectedException ?? new(failure.Message);
         }
     }
 
@@ -163,10 +142,17 @@ internal sealed class Follower(
     {
         var seen = copy.Marks;
         if ((view?.Head.Number ?? 0) < seen.Number || (view?.Find(seen.Number)?.After ?? seen.Digest) != seen.Digest)
-            return Stop(
+        {
+            Stop(
                 HostState.RolledBack,
-                $"The circle was rolled back: the cluster lacks entry {seen.Number}, which this host has seen settled. It has {view?.Head.Number ?? 0} entries. If the members have recovered the cluster, accept the rollback. This host keeps its copy."
+                $"The circle was rolled back: the cluster lacks entry {seen.Number}, which this host has seen settled. It has {view?.Head.Number ?? 0} entries. If the members have recovered the cluster, accept the rollback. Until then, this host answers reads from its own copy."
             );
+            var own = keyring.Seats.Find(one => one.Charter.Terms.Digest == _rows?.Position!.Charter);
+            if (own?.Charter.Program == program && _rows!.Position!.Head.Number == seen.Number)
+                IsCurrent = await RunAsync(own, static _ => true);
+            return true;
+        }
+
         if (view is null)
         {
             if (keyring.Charters.Find(static one => one.Version == 1) is not { } first)
@@ -396,13 +382,6 @@ internal sealed class Follower(
                 throw new DamagedStateException();
             throw;
         }
-    }
-
-    private void OnUnfinished(Exception failure)
-    {
-        (IsCurrent, _last) = (false, null);
-        if (failure is DamagedStateException)
-            DropRows();
     }
 
     private void Open()

@@ -20,6 +20,20 @@ internal sealed class Overlay(SettledRows rows, Seat seat, GrainClasses classes,
     /// <summary>A call is limited by its differences, but a circle uploads whole rows.</summary>
     private const int MaxChangedBytesOfCall = 12 << 20;
 
+    private static readonly OperationResult NotForGuests = new(
+        ExecutionStatus.Rejected,
+        Encoding.UTF8.GetBytes(
+            GrainFailure
+                .ToRejection(
+                    new UnauthorizedAccessException(
+                        "A guest of a circle may call only the methods that need one of its roles."
+                    ),
+                    suffix: ""
+                )
+                .Message
+        )
+    );
+
     private readonly CircleSettings _settings = new(seat.Charter);
     private readonly TableLease _lease = new();
     private StateTable? _table;
@@ -87,6 +101,7 @@ internal sealed class Overlay(SettledRows rows, Seat seat, GrainClasses classes,
         var basis = before.Head.BasisOf(slot);
         var batch = new Batch(entry, cipher.SeedOf(basis), unfinished, before.Head.Failures)
         {
+            IsOfGuest = seat.Charter.Terms.Find(signed.Key)?.IsParty != true,
             Summary = before.Summary with { Number = entry.Number, Time = Math.Max(entry.Time, before.Summary.Time) },
         };
 
@@ -117,17 +132,21 @@ internal sealed class Overlay(SettledRows rows, Seat seat, GrainClasses classes,
             before.Head.Settle(slot, outcome.Digest, last.Summary, outcome.Count),
             summary
         );
-        var mayTravel = outcome.Count == 1 && last.Disclosures is [] && !_settings.IsGuest(entry.Submitter);
+        var mayTravel = outcome.Count == 1 && last.Disclosures is [] && !batch.IsOfGuest;
         return new(slot, seat, basis, outcome, after, changes, [.. batch.Results], mayTravel);
     }
 
     /// <summary>Answers a party's read from the settled rows.</summary>
     /// <returns>No results if the read must be ordered.</returns>
-    public (OperationResult[]? Results, bool IsAwaited) Query(ClientId named, Bytes[] operations)
+    public (OperationResult[]? Results, bool IsAwaited) Query(Bytes[] operations)
     {
-        var reader = OpenReader();
-        if (_settings.Admit(reader.State, seat.Name, named) is not { } client)
-            return (Array.ConvertAll(operations, _ => NotNamed(named)), false);
+        var (reader, client) = (
+            _reader ??= new(classes, _settings.Options, () => _settings.ForReads),
+            CircleClient.IdOf(seat.Name)
+        );
+        reader.Open(new(rows.Buffer, _lease));
+        if (rows.Position!.Summary.Number == 0)
+            _settings.Enrol(reader.State);
         var (results, isAwaited) = (new OperationResult[operations.Length], false);
         for (var i = 0; i < results.Length; i++)
         {
@@ -138,32 +157,6 @@ internal sealed class Overlay(SettledRows rows, Seat seat, GrainClasses classes,
         }
 
         return (results, isAwaited);
-    }
-
-    /// <inheritdoc cref="GrainRunner.Inspect"/>
-    public Bytes Inspect(GrainCall query) =>
-        OpenReader() is var reader ? Thread.Call(0, () => reader.Inspect(query)) : default;
-
-    private static OperationResult Refuse(string reason) =>
-        new(
-            ExecutionStatus.Rejected,
-            Encoding.UTF8.GetBytes(
-                GrainFailure.ToRejection(new UnauthorizedAccessException(reason), suffix: "").Message
-            )
-        );
-
-    private static OperationResult NotNamed(ClientId client) =>
-        Refuse(
-            $"The client {client} has no name in the domain of this party. The party can give it one with 'pbft grains roles set'."
-        );
-
-    private GrainRunner OpenReader()
-    {
-        _reader ??= new(classes, _settings.Options, () => _settings.ForReads);
-        _reader.Open(new(rows.Buffer, _lease));
-        if (rows.Position!.Summary.Number == 0)
-            _settings.Enrol(_reader.State);
-        return _reader;
     }
 
     private void Run(PrivateRequest request, Batch batch)
@@ -178,9 +171,8 @@ internal sealed class Overlay(SettledRows rows, Seat seat, GrainClasses classes,
                 continue;
             }
 
-            var client = _settings.Admit(_service!.Values, batch.Entry.Submitter, request.Client);
             OperationContext context = new(
-                client ?? default,
+                batch.Client,
                 new(batch.Summary.Time),
                 new(batch.Entry.Number),
                 position,
@@ -191,9 +183,7 @@ internal sealed class Overlay(SettledRows rows, Seat seat, GrainClasses classes,
                 IndexInRequest = index,
             };
             (var result, hasEnded) =
-                client is null ? (NotNamed(request.Client), false)
-                : _settings.IsGuest(batch.Entry.Submitter) && !IsForGuests(operation)
-                    ? (Refuse("A guest of a circle may call only the methods that need one of its roles."), false)
+                batch.IsOfGuest && !IsForGuests(operation) ? (NotForGuests, false)
                 : operation.Span.SequenceEqual(Discard.Span) ? (DiscardWork(batch, context), true)
                 : batch.Unfinished.Contains(position) ? (GiveUp(operation, context), true)
                 : Run(operation, request, batch, context);
@@ -274,6 +264,10 @@ internal sealed class Overlay(SettledRows rows, Seat seat, GrainClasses classes,
 
     private sealed record Batch(Entry Entry, Digest Seed, IReadOnlySet<int> Unfinished, long Failures)
     {
+        public ClientId Client { get; } = CircleClient.IdOf(Entry.Submitter);
+
+        public required bool IsOfGuest { get; init; }
+
         public required Summary Summary { get; set; }
 
         public List<OperationResult> Results { get; } = [];

@@ -151,34 +151,25 @@ public sealed class CircleCallTests
     }
 
     [Fact]
-    public async Task A_party_calls_only_as_itself_its_users_and_the_clients_that_it_has_named()
+    public async Task A_party_calls_only_as_itself_and_its_users_and_gives_only_its_own_roles()
     {
         using var circle = new TestCircle();
-        using var key = KeyPair.Create();
-        var (alpha, beta) = (circle.Alpha, circle.Beta);
-        await circle.RunAsync(
-            alpha.Client.EnrollClientAsync(KeyConsent.Create(key, "web@alpha"), "web@alpha", ["billing"], Cancelled)
-        );
+        var (alpha, beta, ada) = (circle.Alpha.Client, circle.Beta.Client, new GrainUser("ada@alpha", ["billing"]));
 
-        Assert.Equal("host@beta of beta", await DescribeAsync(beta.Client));
+        Assert.Equal("host@beta of beta", await circle.RunAsync(beta.GetGrain<IAgreement>("a").Describe()));
         Assert.Equal(
             "ada@alpha of alpha",
-            await DescribeAsync(new UserClient(alpha.Client, new("ada@alpha", ["billing"])))
+            await circle.RunAsync(new UserClient(alpha, ada).GetGrain<IAgreement>("a").Describe())
         );
-        Assert.Equal("web@alpha of alpha", await DescribeAsync(alpha.ClientFor(key.ClientId)));
-        foreach (
-            var forged in new[]
-            {
-                new UserClient(beta.Client, new("ada@alpha", ["billing"])),
-                beta.ClientFor(key.ClientId),
-                beta.ClientFor(alpha.Client.Id),
-            }
-        )
-            await Assert.ThrowsAsync<UnauthorizedAccessException>(() =>
-                circle.RunAsync(forged.GetGrain<IAgreement>("a").Charge(1))
-            );
-
-        Task<string> DescribeAsync(IPbftClient client) => circle.RunAsync(client.GetGrain<IAgreement>("a").Describe());
+        await Assert.ThrowsAsync<UnauthorizedAccessException>(() =>
+            circle.RunAsync(new UserClient(beta, ada).GetGrain<IAgreement>("a").Charge(1))
+        );
+        await Assert.ThrowsAsync<UnauthorizedAccessException>(() =>
+            circle.RunAsync(beta.RemoveRolesAsync(alpha.Id, Cancelled))
+        );
+        await Assert.ThrowsAsync<UnauthorizedAccessException>(() =>
+            circle.RunAsync(beta.SetRolesAsync(beta.Id, "host@beta", ["regulator"], Cancelled))
+        );
     }
 
     [Fact]

@@ -1,4 +1,3 @@
-using System.Text;
 using OrleansPbft.Circles;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
@@ -147,7 +146,8 @@ public sealed class CircleCopyTests : IDisposable
         await circle.SettleAsync();
 
         Assert.All(circle.Hosts.Values, static host => Assert.Equal(HostState.RolledBack, host.Status.State));
-        await Assert.ThrowsAsync<PbftRefusedException>(() => circle.RunAsync(AgreementAt(circle.Alpha).Total()));
+        Assert.Equal(777, await circle.RunAsync(AgreementAt(circle.Alpha).Total()));
+        await Assert.ThrowsAsync<PbftRefusedException>(() => circle.RunAsync(AgreementAt(circle.Beta).Total()));
         var kept = circle.Alpha.AcceptRollback()!;
         circle.Beta.AcceptRollback();
         Assert.Equal(3, await circle.RunAsync(AgreementAt(circle.Alpha).Charge(2)));
@@ -156,10 +156,7 @@ public sealed class CircleCopyTests : IDisposable
         var former = circle.Start("alpha", CircleCopy.Open(kept));
         await circle.SettleAsync();
         Assert.Equal(HostState.RolledBack, former.Status.State);
-        Assert.Contains(
-            "777",
-            Encoding.UTF8.GetString((await former.InspectAsync(GrainCall.GetState("Agreement", "a"))).Span)
-        );
+        Assert.Equal(777, await circle.RunAsync(AgreementAt(former).Total()));
     }
 
     private static IAgreement AgreementAt(CircleEngine host) => host.Client.GetGrain<IAgreement>("a");
