@@ -10,7 +10,7 @@ using OrleansPbft.Gateway;
 namespace OrleansPbft.Circles;
 
 /// <summary>Runs the engine of a party, or the client of a guest, on a <see cref="CircleFolder"/>, and serves its socket.</summary>
-internal sealed partial class HostService : BackgroundService
+internal sealed partial class HostService : BackgroundService, IGrainServiceObserver
 {
     private static readonly TimeSpan WatchInterval = TimeSpan.FromSeconds(1);
 
@@ -65,6 +65,7 @@ internal sealed partial class HostService : BackgroundService
                 _engine = Own(
                     new CircleEngine(cluster, own.Charter, own.Keys, classes, program.Identity, copy)
                     {
+                        Observer = this,
                         OnRetrying = OnRetrying,
                         OnCall = new CircleSpans().OnRun,
                     }
@@ -167,6 +168,15 @@ internal sealed partial class HostService : BackgroundService
 
     [LoggerMessage(7005, LogLevel.Error, "A request of a local program has failed")]
     private static partial void LogRequestFailed(ILogger log, Exception failure);
+
+    [LoggerMessage(7006, LogLevel.Warning, "{Call} has failed")]
+    private static partial void LogCallFailed(ILogger log, string call, Exception failure);
+
+    void IGrainServiceObserver.OnFailed(string call, Exception failure) => LogCallFailed(_log, call, failure);
+
+    void IGrainServiceObserver.OnEnded(GrainOperationTrace operation) { }
+
+    void IGrainServiceObserver.OnOutboxChanged() { }
 
     private void OnRetrying(Exception failure)
     {

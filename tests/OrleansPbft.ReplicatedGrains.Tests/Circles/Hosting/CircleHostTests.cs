@@ -171,7 +171,7 @@ public sealed class CircleHostTests : IAsyncLifetime
         await _rig.StartSiloAsync();
         await _rig.StartHostAsync("alpha");
         await _rig.DiagnosedAsync("alpha", "error (rolled-back)");
-        Assert.NotEqual(0, (await _rig.AsAsync("alpha", "call", "Contract", "may", "Total")).ExitCode);
+        Assert.Equal("9", await _rig.AskAsync("alpha", "call", "Contract", "may", "Total"));
         var kept = (await ConsoleRun.OfAsync(accept)).Json.GetProperty("copy").GetString();
 
         await _rig.DiagnosedAsync("alpha", "Nothing needs attention.");
