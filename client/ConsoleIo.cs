@@ -72,7 +72,6 @@ internal sealed record ConsoleIo
     /// <summary>True if text on standard output can be replaced later.</summary>
     public bool CanRedraw { get; init; }
 
-    /// <summary>True if answers have colours.</summary>
     public bool HasColour => WritesTerminal && WantsColour;
 
     /// <summary>Gets the current number of columns of the terminal.</summary>

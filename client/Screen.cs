@@ -21,7 +21,6 @@ internal static class Screen
 
     public static Color Bad => Color.Red;
 
-    /// <summary>Makes a table without rows.</summary>
     public static Table Table(ConsoleIo io, params ReadOnlySpan<string> columns)
     {
         var table = new Table { Border = io.WritesTerminal ? TableBorder.Simple : TableBorder.None };

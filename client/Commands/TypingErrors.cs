@@ -11,7 +11,6 @@ internal static partial class TypingErrors
     [GeneratedRegex(@"^\d{4}-\d\d-\d\d[T ][\d:.]+ ?(Z|[+-]\d\d:?\d\d)$")]
     private static partial Regex TimeWithOffset { get; }
 
-    /// <param name="words">The command line that was parsed.</param>
     public static IEnumerable<string> Find(ParseResult parse, IReadOnlyList<string> words, ConsoleRoot root)
     {
         var beforeDashes = parse

@@ -5,7 +5,6 @@ namespace OrleansPbft.ClientConsole.Demos;
 /// </summary>
 internal abstract class Demo
 {
-    /// <summary>The scenario's name on the command line.</summary>
     public abstract string Name { get; }
 
     /// <summary>A one-line description of what happens in the scenario.</summary>

@@ -4,7 +4,6 @@ namespace OrleansPbft.ClientConsole.Demos;
 
 /// <summary>One request of a demo, with the accepted answer and the reply of each replica.</summary>
 /// <param name="What">The request in words.</param>
-/// <param name="Replicas">The number of replicas in the cluster.</param>
 /// <param name="Elapsed">The time until the answer was accepted, or until the client gave up.</param>
 internal sealed record ObservedRequest(string What, Exchange Exchange, int Replicas, TimeSpan Elapsed)
 {

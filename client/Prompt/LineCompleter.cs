@@ -3,7 +3,6 @@ using System.CommandLine.Completions;
 namespace OrleansPbft.ClientConsole.Prompt;
 
 /// <summary>Completes commands, options, and the known values of arguments and options.</summary>
-/// <param name="promptWords">The words that work only at the prompt.</param>
 internal sealed class LineCompleter(Command root, IReadOnlyList<string> promptWords)
 {
     private const string Help = "help";

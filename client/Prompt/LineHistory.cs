@@ -3,7 +3,6 @@ namespace OrleansPbft.ClientConsole.Prompt;
 /// <summary>The newest lines that were typed, oldest first. A line that is repeated at once counts only once.</summary>
 internal sealed class LineHistory
 {
-    /// <summary>How many lines are kept.</summary>
     public const int MaxLines = 500;
 
     private readonly List<string> _lines = [];
@@ -13,7 +12,6 @@ internal sealed class LineHistory
     public string this[int index] => _lines[index];
 
     /// <summary>Adds a line, unless it is empty or repeats the last one.</summary>
-    /// <returns>Whether it was added.</returns>
     public bool Add(string line)
     {
         if (string.IsNullOrWhiteSpace(line) || (_lines.Count > 0 && _lines[^1] == line))

@@ -54,7 +54,6 @@ public sealed class ClusterInfo
     internal ClusterInfo(ClusterFile file)
         : this(file.Current) => History = file;
 
-    /// <summary>The public keys of the replicas.</summary>
     internal Membership Membership { get; }
 
     /// <summary>Caches who of this epoch has signed recent checkpoints of the ledger, because receipts share those.</summary>

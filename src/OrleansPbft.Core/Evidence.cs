@@ -36,7 +36,6 @@ internal enum EvidenceKind : byte
 /// <summary>
 /// Shows that a replica sent something that no correct replica sends. Evidence is kept and shown, never thrown.
 /// </summary>
-/// <param name="First">The digest first seen.</param>
 /// <param name="Second">The digest that contradicts it.</param>
 /// <param name="FirstEnvelope">The first signed message, where it was kept; else empty.</param>
 /// <param name="SecondEnvelope">The second signed message, where it was kept; else empty.</param>

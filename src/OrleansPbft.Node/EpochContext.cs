@@ -218,7 +218,6 @@ internal sealed class EpochContext : IReplicaEpoch
     /// <summary>The verifier of a replica of this process. It checks MACs once the replica has started.</summary>
     public EnvelopeVerifier VerifierOf(ReplicaId replica) => _verifiers[replica.Index] ?? Verifier;
 
-    /// <inheritdoc/>
     ReplicaWire IReplicaEpoch.Connect(ReplicaId replica, IEnvelopeSink network, ReplicaResources resources)
     {
         var (key, time) = (KeyOf(replica), resources.Clock.Time);

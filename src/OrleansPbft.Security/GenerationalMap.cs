@@ -40,7 +40,6 @@ internal sealed class GenerationalMap<TKey, TValue>(int capacity, Action<TValue>
         }
     }
 
-    /// <summary>Adds an entry, or replaces it.</summary>
     public void Set(in TKey key, TValue value)
     {
         lock (_lock)

@@ -47,7 +47,6 @@ internal sealed class ExecutionScope : IDisposable
 
     /// <summary>Refuses a call before it is sent. The operation then fails, even if it catches the exception.</summary>
     /// <param name="call">What was called, such as "IBank.Deposit through Orleans".</param>
-    /// <returns>The exception to throw.</returns>
     public OperationRejectedException Refuse(string call)
     {
         var refusal = new OperationRejectedException(

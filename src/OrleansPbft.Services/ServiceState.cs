@@ -14,7 +14,6 @@ namespace OrleansPbft.Services;
 /// </param>
 internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenBytes = null)
 {
-    /// <summary>The size limit of one value.</summary>
     public const int MaxBytes = 64 * PartBytes;
 
     // A large value is split into several rows of the underlying store, because the size of a row is limited. Every

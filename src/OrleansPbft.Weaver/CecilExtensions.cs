@@ -48,7 +48,6 @@ internal static class CecilExtensions
             attribute.AttributeType.FullName == $"{RuntimeLibrary.PublicNamespace}.TrustedAttribute"
         );
 
-    /// <summary>The parameters that dependency injection fills.</summary>
     public static IEnumerable<ParameterDefinition> InjectedParameters(this TypeDefinition type) =>
         type
             .Methods.Where(static method => method is { IsConstructor: true, IsPublic: true })
@@ -65,7 +64,6 @@ internal static class CecilExtensions
 
     public static TypeReference Outermost(this TypeReference type) => type.DeclaringType?.Outermost() ?? type;
 
-    /// <summary>The name without the generic arity.</summary>
     public static string PlainName(this TypeReference type) => type.Name.Split('`')[0];
 
     /// <summary>The named types in a type: its element type and its type arguments, at any depth.</summary>

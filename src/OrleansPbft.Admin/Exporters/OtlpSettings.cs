@@ -39,7 +39,6 @@ internal sealed class OtlpSettings
     /// <summary>True if spans are exported.</summary>
     public bool Traces { get; }
 
-    /// <summary>True if metrics are exported.</summary>
     public bool Metrics { get; }
 
     /// <summary>True if log records are exported.</summary>

@@ -227,7 +227,6 @@ internal static class SiloHttp
 
 /// <summary>The properties of a silo's problem details (RFC 9457) that clients read.</summary>
 /// <param name="Code">The machine-readable kind of error.</param>
-/// <param name="Detail">The error message.</param>
 /// <param name="MayHaveExecuted">Null if the silo does not say.</param>
 internal sealed record ProblemDocument(string? Code, string? Detail, bool? MayHaveExecuted = null);
 

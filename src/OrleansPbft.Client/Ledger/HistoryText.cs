@@ -24,7 +24,6 @@ internal static class HistoryText
         (HistoryNotes.Continued, "The next entry has more of this call."),
     ];
 
-    /// <param name="cluster">The cluster that has answered.</param>
     public static IEnumerable<string> Describe(GrainHistoryPage page, ClusterId cluster)
     {
         var authority = page is { Grain: Names, Key: not NoDomain } ? $", the authority of {Show(page.Key)}" : "";

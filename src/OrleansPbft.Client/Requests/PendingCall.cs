@@ -23,7 +23,6 @@ internal abstract class QueuedCall(ReadOnlyMemory<byte>[] operations, Instant su
     /// <summary>The time limit of the call, which may be infinite.</summary>
     public TimeSpan Timeout => timeout;
 
-    /// <summary>When the call times out.</summary>
     public Instant Deadline { get; } =
         timeout == System.Threading.Timeout.InfiniteTimeSpan ? Instant.Never : submitted.Plus(timeout);
 

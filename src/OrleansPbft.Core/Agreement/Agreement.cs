@@ -114,7 +114,6 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
         }
     }
 
-    /// <summary>Handles a PREPARE or a COMMIT.</summary>
     public void OnVote(in Vote vote)
     {
         if (TryCountLateCommit(vote) || !IsCurrent(vote.View, vote.Sequence, vote.Sender))

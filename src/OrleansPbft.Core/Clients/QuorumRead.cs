@@ -97,7 +97,6 @@ internal sealed class QuorumRead(
     /// <summary>When to call <see cref="Tick"/>.</summary>
     public Instant Due => Instant.Min(_resendAt, _giveUpAt);
 
-    /// <summary>The answer, once there is one.</summary>
     public AcceptedRead? Accepted { get; private set; }
 
     /// <summary>

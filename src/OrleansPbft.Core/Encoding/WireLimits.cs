@@ -98,7 +98,6 @@ internal sealed class WireLimits
 
     public int MaxNewViewBodyBytes { get; }
 
-    /// <summary>The most bytes that the envelope of a REQUEST takes.</summary>
     public int MaxRequestBytes { get; }
 
     public int MaxOperationsPerRequest { get; }
@@ -116,7 +115,6 @@ internal sealed class WireLimits
     /// <summary>The most bytes that the encoded results in a REPLY take.</summary>
     public int MaxResultsBytes { get; }
 
-    /// <summary>The most bytes that the envelope of a REPLY takes.</summary>
     public int MaxReplyBytes { get; }
 
     /// <summary>The most bytes that any envelope takes. A frame that announces more is refused unread.</summary>

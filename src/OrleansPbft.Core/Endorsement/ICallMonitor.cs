@@ -29,7 +29,6 @@ internal interface ICallMonitor
 /// The class and the method, such as <c>Account.Deposit</c>. The name must come from the program, and not from the
 /// request, so that a caller cannot reach the same code under ever new names.
 /// </param>
-/// <param name="Key">The key of the grain.</param>
 /// <param name="Client">The client that has caused the call; zero if that client is unknown.</param>
 /// <param name="User">The user for whom that client has called; null if it has called for itself.</param>
 internal readonly record struct CallName(string Method, string Key, ClientId Client, string? User = null);

@@ -12,7 +12,6 @@ internal sealed class Read(
     ReadOnlyMemory<byte> envelope
 ) : IClientMessage
 {
-    /// <summary>The client whose key signed the read.</summary>
     public ClientId Client { get; } = client;
 
     /// <summary>

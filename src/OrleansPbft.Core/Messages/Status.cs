@@ -5,8 +5,6 @@ namespace OrleansPbft.Core;
 /// </summary>
 /// <param name="View">The view that the sender is in or is changing to.</param>
 /// <param name="IsActive">True if the sender has the NEW-VIEW of that view. Always true in view 0.</param>
-/// <param name="StableCheckpoint">The sender's last stable checkpoint.</param>
-/// <param name="LastExecuted">The last sequence number that the sender has executed.</param>
 internal sealed record Status(
     View View,
     bool IsActive,

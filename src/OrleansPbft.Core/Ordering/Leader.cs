@@ -91,7 +91,6 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
         }
     }
 
-    /// <summary>Proposes the batches that are due.</summary>
     public void Poll(Instant now, EffectBuffer output)
     {
         Advance(now);

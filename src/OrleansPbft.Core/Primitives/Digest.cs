@@ -54,10 +54,8 @@ internal readonly record struct Digest : IComparable<Digest>
         BinaryPrimitives.WriteUInt64BigEndian(destination[24..], _d);
     }
 
-    /// <inheritdoc/>
     public bool Equals(Digest other) => _a == other._a && _b == other._b && _c == other._c && _d == other._d;
 
-    /// <inheritdoc/>
     public override int GetHashCode() => _a.GetHashCode();
 
     /// <summary>Compares two digests byte by byte.</summary>

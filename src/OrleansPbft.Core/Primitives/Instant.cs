@@ -20,7 +20,6 @@ internal readonly record struct Instant(long Microseconds) : IComparable<Instant
         new((time - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond);
 #pragma warning restore RS0030
 
-    /// <inheritdoc/>
     public int CompareTo(Instant other) => Microseconds.CompareTo(other.Microseconds);
 
     /// <summary>This instant plus <paramref name="span"/>, but never beyond <see cref="Never"/>.</summary>

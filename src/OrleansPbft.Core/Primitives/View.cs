@@ -15,7 +15,6 @@ public readonly record struct View : IComparable<View>
     /// <summary>The view number, from 0. At one view change a second, it lasts 292 billion years.</summary>
     public long Number { get; }
 
-    /// <summary>The view every cluster starts in.</summary>
     internal static View Initial => new(0);
 
     internal View Next => new(Number + 1);

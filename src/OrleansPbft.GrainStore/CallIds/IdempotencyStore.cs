@@ -5,7 +5,6 @@ namespace OrleansPbft.GrainStore;
 
 /// <summary>Stores the outcome of each call that has an id, so that a client can retry the call safely.</summary>
 /// <remarks>A call reads and writes one row. The <see cref="CallIdSweeper"/> deletes that row after it has expired.</remarks>
-/// <param name="now">The agreed time.</param>
 internal readonly struct IdempotencyStore(ServiceState state, Instant now)
 {
     public const string Prefix = ExportedEntry.CallIdPrefix;

@@ -3,7 +3,6 @@ using System.Globalization;
 namespace OrleansPbft.GrainStore;
 
 /// <summary>Identifies a grain, such as <c>Account/alice</c>.</summary>
-/// <param name="Name">The name of its interface.</param>
 /// <param name="Key">Its key, in its canonical form.</param>
 internal readonly record struct GrainPath(string Name, string Key)
 {

@@ -4,7 +4,6 @@ namespace OrleansPbft.GrainStore;
 
 /// <summary>A request of the outbox that waits for answers.</summary>
 /// <param name="Callback">The name of the grain method that receives the outcome.</param>
-/// <param name="Name">The name of the request's class.</param>
 /// <param name="Waiting">The members that have not answered.</param>
 /// <param name="Needed">How many equal answers decide the request: 1, or f + 1 if all members were asked.</param>
 /// <param name="Sent">When the grain sent the request, in the unit of <paramref name="Deadline"/>.</param>

@@ -2,7 +2,6 @@ namespace OrleansPbft.GrainStore;
 
 /// <summary>The scan that fills an index. Its prefix is that of the index's rows.</summary>
 /// <remarks>Calls maintain the index from its beginning, so the fill needs to visit each older grain only once.</remarks>
-/// <param name="Name">The name of the index.</param>
 internal sealed record IndexFill(string Grain, string Key, string Name, long Due) : GrainScan(Grain, Key, Name, Due)
 {
     public const string Kind = "fill";

@@ -47,7 +47,6 @@ internal closed record ScheduledWork(string Grain, string Key, string Name, long
     /// <summary>When the work was first due, if it has been retried or postponed since; otherwise null.</summary>
     public long? WaitingSince { get; init; }
 
-    /// <summary>Null unless the work is held.</summary>
     public Hold? Hold { get; init; }
 
     /// <summary>Why the last attempt has failed, for <see cref="RetriedWork"/>; otherwise null.</summary>

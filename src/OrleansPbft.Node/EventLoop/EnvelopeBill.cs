@@ -4,7 +4,6 @@ namespace OrleansPbft.Node;
 /// Adds up the costs of one received envelope other than the measured processing time. Also decides whether the costs
 /// are charged to the sender's share of the replica's time.
 /// </summary>
-/// <param name="envelopeBytes">The size of the envelope.</param>
 internal struct EnvelopeBill(int envelopeBytes)
 {
     /// <summary>

@@ -4,7 +4,6 @@ namespace OrleansPbft.Node;
 /// Injects a fault into a running replica, and clears the fault. The replica's loop reads the switch in each iteration.
 /// Thread-safe.
 /// </summary>
-/// <param name="replica">The replica.</param>
 /// <param name="sink">Receives the messages that the faulty replica sends.</param>
 /// <param name="time">The clock for messages that are held back.</param>
 internal sealed class FaultSwitch(ReplicaId replica, IEnvelopeSink sink, TimeProvider time)

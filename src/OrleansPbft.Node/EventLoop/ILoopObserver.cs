@@ -13,7 +13,6 @@ internal interface ILoopObserver
     /// <param name="origin">
     /// The index of the replica that delivered the envelope, or <see cref="IncomingEnvelope.FromClients"/>.
     /// </param>
-    /// <param name="inputs">The messages in the envelope.</param>
     void OnVerified(int origin, IReadOnlyList<Input> inputs) { }
 
     /// <summary>An envelope failed verification.</summary>

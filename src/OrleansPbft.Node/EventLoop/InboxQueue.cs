@@ -22,7 +22,6 @@ internal class InboxQueue(QueueBounds bounds, Account account = default)
 
     protected long Bytes { get; private set; }
 
-    /// <summary>Adds an envelope if there is room.</summary>
     public bool TryAdd(in IncomingEnvelope envelope)
     {
         if (Count >= bounds.Count || Bytes + envelope.Bytes.Length > bounds.Bytes || !TryEnqueue(envelope))

@@ -19,7 +19,6 @@ internal sealed record LoopContext
     /// <summary>Verifies the signatures and MACs of the envelopes that arrive.</summary>
     public required IEnvelopeVerifier Verifier { get; init; }
 
-    /// <summary>Authenticates and sends messages.</summary>
     public required IOutgoingEnvelopes Outgoing { get; init; }
 
     public required ILoopObserver Observer { get; init; }

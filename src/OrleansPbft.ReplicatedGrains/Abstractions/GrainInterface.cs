@@ -148,7 +148,6 @@ internal sealed class GrainInterface
         return FormatKey(primary, extension);
     }
 
-    /// <summary>Converts a key to Orleans' format.</summary>
     public IdSpan ToIdSpan(string key) =>
         KeyType == nameof(String)
             ? IdSpan.Create(key)

@@ -105,7 +105,6 @@ internal sealed class GrainMethod
 
     private NullCheck?[] NullChecks => field ??= [.. _parameters.Zip(_arguments, NullCheck.Of)];
 
-    /// <summary>The codec of the result; null if the method has no result.</summary>
     public Codec? Result { get; }
 
     public MethodContract Contract =>

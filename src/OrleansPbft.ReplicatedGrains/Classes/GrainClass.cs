@@ -192,7 +192,6 @@ internal sealed class GrainClass
 
     public Upcasters Upcasters { get; }
 
-    /// <summary>Null if the class keeps no history.</summary>
     public KeepHistoryAttribute? History { get; }
 
     public ImplicitStreamSubscriptionAttribute[] ImplicitSubscriptions { get; }

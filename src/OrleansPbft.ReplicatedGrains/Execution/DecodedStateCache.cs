@@ -235,7 +235,6 @@ internal sealed class DecodedStateCache
 /// <param name="FeedKey">For a value that was converted for a projection, its key in the replicated state.</param>
 internal readonly record struct StateId(GrainPath Grain, string Member, string? FeedKey = null)
 {
-    /// <summary>The memory that the keys take.</summary>
     public int Bytes => sizeof(char) * (Grain.Key.Length + (FeedKey?.Length ?? 0));
 
     public ValueName Name => new("The state", Grain);

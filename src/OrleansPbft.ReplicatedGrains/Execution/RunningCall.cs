@@ -1,7 +1,6 @@
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>One call of a <see cref="GrainRunner"/>, from its beginning to its outcome.</summary>
-/// <param name="bytes">The size of the encoded call.</param>
 internal sealed class RunningCall(IRunnerContext runner, GrainOperation? ordered, ICallMonitor? monitor, int bytes)
 {
     private long _costAtStart = runner.State.Cost;

@@ -7,7 +7,6 @@ namespace OrleansPbft.ReplicatedGrains;
 /// synthetic calls, which are the same at every replica.
 /// </summary>
 /// <param name="owner">The codec of the class that has the member.</param>
-/// <param name="codec">The codec of the member's type.</param>
 internal sealed class DefaultProbe(Codec owner, TypeMember member, Codec codec)
 {
     private const int Probes = 8;

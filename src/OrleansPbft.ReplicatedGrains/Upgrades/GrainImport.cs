@@ -65,16 +65,12 @@ internal sealed class GrainImport(
     /// <summary>How many named clients were imported.</summary>
     public long Clients { get; private set; }
 
-    /// <inheritdoc/>
     public Dictionary<ClientId, string?> Keys { get; } = [];
 
-    /// <inheritdoc/>
     public Dictionary<ClientId, string?> OldSilos { get; } = [];
 
-    /// <inheritdoc/>
     public bool LacksOldSilos { get; set; }
 
-    /// <inheritdoc/>
     public IReadOnlyDictionary<ClientId, string> NewSilos { get; set; } = new Dictionary<ClientId, string>();
 
     /// <summary>The imported roles that do not count, because the domain of their holder lacks them.</summary>
@@ -212,7 +208,6 @@ internal sealed class GrainImport(
             Rewrite(key, name, current);
     }
 
-    /// <inheritdoc/>
     public string[] EndChecking()
     {
         // Only an export has a schema. There, a class without reminders has had none.

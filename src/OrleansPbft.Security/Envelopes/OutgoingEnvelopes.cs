@@ -10,10 +10,8 @@ namespace OrleansPbft.Security;
 /// all messages in the order in which they were sent. Messages to a receiver whose session key is unknown are signed
 /// instead.
 /// </remarks>
-/// <param name="signer">Signs the envelopes.</param>
 /// <param name="cluster">How many replicas there are.</param>
 /// <param name="sessions">The replica's session keys; null to sign everything.</param>
-/// <param name="sink">Sends the envelopes.</param>
 internal sealed class OutgoingEnvelopes(
     ReplicaSigner signer,
     ClusterSize cluster,

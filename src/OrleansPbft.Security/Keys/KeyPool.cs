@@ -23,7 +23,6 @@ internal sealed class KeyPool<TKey>(Func<TKey> import, int kept) : IDisposable
         return import();
     }
 
-    /// <summary>Gives a copy back.</summary>
     public void Return(TKey key)
     {
         for (var i = 0; i < _idle.Length; i++)

@@ -96,10 +96,8 @@ internal readonly record struct PublicKey
         return NistCurve.P256.Contains(bytes);
     }
 
-    /// <inheritdoc/>
     public bool Equals(PublicKey other) => _coordinates == other._coordinates;
 
-    /// <inheritdoc/>
     public override int GetHashCode() => _coordinates.GetHashCode();
 
     /// <summary>Formats the key so that <see cref="TryParse"/> can read it.</summary>

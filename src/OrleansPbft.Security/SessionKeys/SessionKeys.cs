@@ -57,7 +57,6 @@ internal sealed class SessionKeys : IDisposable
         }
     }
 
-    /// <summary>How many clients are known.</summary>
     internal int Clients => _keys.Clients;
 
     /// <summary>The generation of the key in use.</summary>

@@ -3,7 +3,6 @@ using Microsoft.Extensions.Options;
 namespace OrleansPbft.Server;
 
 /// <summary>A service that this silo's replicas can run.</summary>
-/// <param name="Name">The service's name in the cluster.</param>
 /// <param name="Create">Creates the service in its initial state. Each replica gets its own instance.</param>
 internal sealed record ServiceRegistration(string Name, Func<IServiceProvider, IReplicatedService> Create);
 

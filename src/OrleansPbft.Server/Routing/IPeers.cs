@@ -10,8 +10,6 @@ namespace OrleansPbft.Server;
 internal interface IPeers
 {
     /// <summary>Sends an envelope to another replica.</summary>
-    /// <param name="from">The replica that sends it.</param>
-    /// <param name="to">The destination.</param>
     /// <param name="envelope">
     /// An envelope that <paramref name="from"/> authenticated, or one that it passes on unchanged.
     /// </param>
@@ -24,8 +22,6 @@ internal interface IPeers
     ReplicaHealthDocument AddLinkProblems(ReplicaHealthDocument health) => health;
 
     /// <summary>Sends a reply to its client. If the client is not listening, the reply is lost.</summary>
-    /// <param name="from">The replica that answers.</param>
-    /// <param name="to">The client.</param>
     /// <param name="envelope">The authenticated reply.</param>
     void Reply(ReplicaId from, ClientId to, in Envelope envelope);
 

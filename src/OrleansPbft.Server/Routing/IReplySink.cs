@@ -7,7 +7,6 @@ internal interface IReplySink
     /// Accepts a reply. Called by many threads. Never blocks or throws. If the queue is full, the reply is dropped
     /// and the client retransmits its request.
     /// </summary>
-    /// <param name="from">The replica that answers.</param>
     /// <param name="envelope">The authenticated reply. Do not change it.</param>
     void Send(ReplicaId from, in Envelope envelope);
 }

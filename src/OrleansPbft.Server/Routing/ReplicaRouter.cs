@@ -80,7 +80,6 @@ internal sealed class ReplicaRouter
     }
 
     /// <summary>Sends an envelope to a replica's grain. Never waits and never throws.</summary>
-    /// <param name="to">The receiving replica.</param>
     /// <param name="envelope">An envelope from a peer or a client.</param>
     public void Deliver(ReplicaId to, in Envelope envelope)
     {

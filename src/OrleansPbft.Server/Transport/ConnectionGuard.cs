@@ -39,7 +39,6 @@ internal sealed class ConnectionGuard
     private readonly IPAddress?[] _peerAddresses = new IPAddress[ClusterSize.MaxReplicas];
 
     /// <summary>Makes a guard for one endpoint.</summary>
-    /// <param name="services">The host's services.</param>
     /// <param name="maxConnections">How many connections there may be, not counting those of peers.</param>
     /// <param name="maxBytes">
     /// How much memory these connections may hold together, for unfinished messages and unread replies. The default is

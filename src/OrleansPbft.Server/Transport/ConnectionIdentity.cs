@@ -49,7 +49,6 @@ internal sealed class ConnectionIdentity
     }
 
     /// <summary>Describes a connection after its TLS handshake.</summary>
-    /// <param name="connection">The connection.</param>
     /// <param name="membership">The replicas' keys; null if the endpoint serves no peers.</param>
     /// <param name="verifier">Decides which clients are allowed; null if the endpoint serves no clients.</param>
     public static ConnectionIdentity OfTls(

@@ -17,7 +17,6 @@ namespace OrleansPbft.Server;
 /// How much memory all unfinished messages and unread replies may take together. Connections that have proven nothing
 /// may take an eighth of it.
 /// </param>
-/// <param name="time">The clock.</param>
 internal sealed class ConnectionLimiter(int max, long maxBytes, TimeProvider time)
 {
     /// <summary>A connection counts as busy for this long after it was used.</summary>

@@ -1,7 +1,6 @@
 namespace OrleansPbft.Server;
 
 /// <summary>The application code that this process's replicas execute.</summary>
-/// <param name="services">The replicated services of one replica.</param>
 internal sealed class ApplicationProgram(IServiceProvider provider, IReplicatedService[] services)
 {
     public const string CannotRestore =

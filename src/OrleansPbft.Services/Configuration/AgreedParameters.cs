@@ -69,7 +69,6 @@ internal static class AgreedParameters
     /// Computes the parameters digest for the <see cref="Membership"/> of a local cluster, which has no
     /// <see cref="ClusterConfiguration"/> to supply a digest.
     /// </summary>
-    /// <param name="service">The names of the services.</param>
     /// <param name="options">The cluster's options. Those in <see cref="Names"/> count.</param>
     /// <param name="roleAuthority">The clients that may assign names and roles to other clients.</param>
     public static Digest DigestOf(string service, ProtocolOptions options, RoleAuthorityList? roleAuthority = null)

@@ -23,7 +23,6 @@ internal sealed class ClusterFile
     /// </summary>
     public const string EpochsPath = "/v1/epochs";
 
-    /// <summary>The most certificates in one answer.</summary>
     public const int PageSize = 16;
 
     private const int Version = 5;

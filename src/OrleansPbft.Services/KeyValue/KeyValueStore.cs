@@ -17,7 +17,6 @@ internal sealed class KeyValueStore : IStateMachine, ICountedService, ILedgerAcc
 
     public const int MaxValueBytes = 64 << 10;
 
-    /// <summary>The maximum number of entries that one range read returns.</summary>
     public const int MaxRangeItems = 1000;
 
     /// <summary>

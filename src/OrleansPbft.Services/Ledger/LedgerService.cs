@@ -60,7 +60,6 @@ internal sealed class LedgerService(
     /// </summary>
     public (ClusterId Cluster, KeyPair Key)? Signer { get; set; }
 
-    /// <inheritdoc/>
     public long Retention { get; set; } = options.LedgerBytes;
 
     public LedgerRange Range => new(_store.First, _store.Count);

@@ -10,7 +10,6 @@ namespace OrleansPbft.Storage;
 /// </remarks>
 /// <param name="parent">The directory that contains the database's subdirectory.</param>
 /// <param name="isReadOnly">True to open the database without changing or locking it.</param>
-/// <param name="name">The name of the database's subdirectory.</param>
 internal sealed class RocksEngine(string parent, bool isReadOnly, string name = RocksEngine.DirectoryName)
     : IStorageEngine
 {
@@ -32,10 +31,8 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
     private int _hasFailed; // 1 if a read has failed since the last write
     private long _damage;
 
-    /// <inheritdoc/>
     public long Damage => Volatile.Read(ref _damage);
 
-    /// <inheritdoc/>
     public string? DamageReport { get; private set; }
 
     // The engine deletes these three directories, so they have names that an operator would not choose for a manual
@@ -46,7 +43,6 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
 
     private string DiscardedPath => _path + ".salvage-discarded";
 
-    /// <inheritdoc/>
     public IEngineSnapshot TakeSnapshot()
     {
         try
@@ -61,14 +57,12 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
         }
     }
 
-    /// <inheritdoc/>
     public void Write(IReadOnlyList<WriteBatch> batches)
     {
         Change(database => database.Write(batches));
         Volatile.Write(ref _hasFailed, 0);
     }
 
-    /// <inheritdoc/>
     public void Flush() =>
         Change(database =>
         {
@@ -78,7 +72,6 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
                 Discard(OriginalPath);
         });
 
-    /// <inheritdoc/>
     public void CopyTo(IJournalStorage other)
     {
         var copy = Path.Combine(other.Name, DirectoryName);

@@ -17,7 +17,6 @@ internal sealed class TypeHierarchy(ModuleDefinition project)
     /// </summary>
     public MemberUses Uses => field ??= new(Modules.Where(static module => !module.IsTrusted()));
 
-    /// <summary>True for a class that derives from ReplicatedGrain.</summary>
     public bool IsGrainClass(TypeDefinition type) =>
         Inherits(type, $"{RuntimeLibrary.PublicNamespace}.ReplicatedGrain");
 

@@ -49,7 +49,6 @@ internal interface ILedger
 }
 
 /// <summary>An operation that the ledger has recorded.</summary>
-/// <param name="Client">The client that has sent it.</param>
 /// <param name="Position">See <see cref="OperationContext.Position"/>.</param>
 internal readonly record struct RecordedCall(
     ReadOnlyMemory<byte> Operation,

@@ -17,7 +17,6 @@ internal sealed class MemberQuota
     private readonly QuotaMembers _members;
     private readonly IClientList? _clients;
 
-    /// <param name="size">The size of the whole state.</param>
     public MemberQuota(
         QuotaMembers members,
         IClientList? clients,

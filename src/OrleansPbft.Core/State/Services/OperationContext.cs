@@ -1,7 +1,6 @@
 namespace OrleansPbft.Core;
 
 /// <summary>Everything that an operation may use besides the state. It is the same on every replica.</summary>
-/// <param name="Client">The client that signed the request.</param>
 /// <param name="Timestamp">
 /// The time on which the replicas have agreed for this batch, in UTC and whole microseconds. It follows the
 /// primary's clock. It is later than that of every batch before it.

@@ -13,7 +13,6 @@ namespace OrleansPbft.Core;
 /// previous sequence number (i64) ‖ previous digest ‖ changes ‖ range index ‖ count (u8) ‖ count × (length (u8) ‖ name
 /// ‖ entries (i64) ‖ size (i64) ‖ length (u16) ‖ table header).
 /// </remarks>
-/// <param name="Timestamp">The agreed time.</param>
 internal readonly record struct StateHeader(Instant Timestamp, ImmutableArray<StateHeader.Table> Tables)
 {
     /// <summary>The most tables that a state has, and the most bytes of a service's name.</summary>

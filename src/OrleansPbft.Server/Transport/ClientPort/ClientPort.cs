@@ -41,7 +41,6 @@ internal sealed class ClientPort(
     private readonly ConcurrentDictionary<ClientPortConnection, bool> _connections = new();
     private volatile bool _isStopping;
 
-    /// <summary>How many connections are open.</summary>
     public int Connections => _connections.Count;
 
     /// <summary>Limits how many connections verify requests at the same time, to one for each processor.</summary>

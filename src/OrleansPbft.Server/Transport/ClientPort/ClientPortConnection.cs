@@ -67,7 +67,6 @@ internal sealed class ClientPortConnection(
     private int _repliesHeld; // written under _holding
     private volatile MessageReader? _reader;
 
-    /// <inheritdoc/>
     public void Send(ReplicaId from, ReadOnlyMemory<byte> envelope)
     {
         // A client with a TLS connection to each replica sends its request to only one, but gets replies from all. The
@@ -159,7 +158,6 @@ internal sealed class ClientPortConnection(
         SayNotListed(client);
     }
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         lock (_gate)

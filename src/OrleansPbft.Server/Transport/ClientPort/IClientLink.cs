@@ -18,7 +18,6 @@ internal interface IClientLink
     void Unregister(ClientId client);
 
     /// <summary>Hands over a client's request or read.</summary>
-    /// <param name="to">The receiving replica.</param>
     /// <param name="envelope">
     /// The bytes of an authenticated REQUEST, or of a READ. The caller does not modify the bytes afterwards.
     /// </param>

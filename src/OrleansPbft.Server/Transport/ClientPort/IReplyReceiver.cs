@@ -7,7 +7,6 @@ internal interface IReplyReceiver
     /// Sends a reply. Never waits and never throws. If there is no room, older replies are dropped, and their clients
     /// ask again.
     /// </summary>
-    /// <param name="from">The replica that answers.</param>
     /// <param name="envelope">The authenticated reply. It must not change any more.</param>
     void Send(ReplicaId from, ReadOnlyMemory<byte> envelope);
 }

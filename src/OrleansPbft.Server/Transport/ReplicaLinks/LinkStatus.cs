@@ -1,7 +1,6 @@
 namespace OrleansPbft.Server;
 
 /// <summary>The state of the link with one peer, for people to read.</summary>
-/// <param name="Peer">The peer's id.</param>
 /// <param name="Address">The address at which this silo dials the peer.</param>
 /// <param name="IsOpen">True if there is a connection, whoever dialed it, and both sides are in the same epoch.</param>
 /// <param name="QueuedBytes">How many bytes wait to be sent.</param>

@@ -10,7 +10,6 @@ namespace OrleansPbft.Server;
 /// The silo reaches its own port through an in-process stream, because many routers lack NAT loopback. That stream
 /// keeps TLS, so clients need no second code path.
 /// </remarks>
-/// <param name="self">The name of this silo's member.</param>
 internal sealed class MemberDialer(
     string self,
     ReplicaLinks links,

@@ -256,7 +256,6 @@ internal sealed class ReplicaLink(
     }
 
     /// <summary>Accepts a valid greeting, and serves its connection to the end.</summary>
-    /// <param name="epoch">The epoch of the greeting.</param>
     /// <returns>
     /// False if this silo's own greeting has priority, or if the peer has hung up. No response has been sent in that
     /// case.

@@ -51,7 +51,6 @@ internal static class ReplicaLinkExtensions
     /// client certificate, and proves only that the caller holds the certificate's key. The endpoints for peers
     /// and clients then check whose key it is. Failed handshakes are logged at a limited rate.
     /// </summary>
-    /// <param name="listen">The endpoint.</param>
     /// <param name="certificate">
     /// Gets this replica's current certificate with its private key. The host disposes it.
     /// </param>
@@ -88,7 +87,6 @@ internal static class ReplicaLinkExtensions
     /// from. Without that record, a <see cref="Caller"/> is untrusted unless the request has the operator's bearer
     /// token.
     /// </remarks>
-    /// <param name="listen">The endpoint.</param>
     /// <param name="maxConnections">How many connections there may be.</param>
     public static ListenOptions UsePbftPlaces(this ListenOptions listen, int maxConnections = 2048)
     {

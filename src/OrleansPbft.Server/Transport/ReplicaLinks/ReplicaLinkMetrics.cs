@@ -63,7 +63,6 @@ internal sealed class ReplicaLinkMetrics(Meter meter)
         _dropped.Declare(new(PbftTelemetry.Peer, peer));
     }
 
-    /// <summary>Counts an attempt to connect to a peer.</summary>
     public void OnDialled(int peer, bool isOpen) =>
         _dials.Add(1, new(PbftTelemetry.Peer, peer), new(PbftTelemetry.Outcome, isOpen ? "Opened" : "Failed"));
 

@@ -122,7 +122,6 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     /// <summary>
     /// Sends an envelope to a peer. Never waits. If there is no room, the oldest waiting envelopes are dropped.
     /// </summary>
-    /// <param name="to">The peer.</param>
     /// <param name="envelope">The envelope. It must not change any more.</param>
     /// <param name="trace">The W3C trace context it belongs to, or default.</param>
     /// <exception cref="ArgumentException"><paramref name="to"/> is this replica.</exception>
@@ -157,7 +156,6 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     /// <summary>Asks the peer with an identity key to dial this silo once more. False if that peer is not connected.</summary>
     public bool TryAskToDial(PublicKey peer) => Links.Any(link => link.Route.PeerKey == peer && link.TryAskToDial());
 
-    /// <summary>The state of the link with each peer.</summary>
     public LinkStatus[] GetStatus() => [.. Links.Select(static link => link.GetStatus())];
 
     /// <summary>
@@ -171,13 +169,10 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
         await _port.HandleAsync(context, _current);
     }
 
-    /// <inheritdoc/>
     public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    /// <inheritdoc/>
     public Task StartingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    /// <inheritdoc/>
     public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     /// <summary>
@@ -190,15 +185,12 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
         return Task.CompletedTask;
     }
 
-    /// <inheritdoc/>
     public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    /// <inheritdoc/>
     public async Task StopAsync(CancellationToken cancellationToken) =>
         // The wait is limited, so that an unanswered connection attempt does not delay the shutdown.
         await await Task.WhenAny(Stop(), Task.Delay(LinkConnection.CloseTimeout, _time, cancellationToken));
 
-    /// <inheritdoc/>
     public void Dispose()
     {
         _started.Dispose();

@@ -24,7 +24,6 @@ internal sealed record JournalReport
 
     public IReadOnlyList<InspectedSegment> Segments { get; init; } = [];
 
-    /// <summary>The newest saved snapshot, or null.</summary>
     public InspectedSnapshot? Snapshot { get; init; }
 
     /// <summary>Obsolete segments and incomplete temporary files.</summary>
@@ -63,8 +62,6 @@ internal sealed record InspectedRecord(
 );
 
 /// <summary>Describes the newest durable snapshot for display.</summary>
-/// <param name="Sequence">The checkpoint's sequence number.</param>
-/// <param name="Digest">The digest of the state at that checkpoint.</param>
 internal sealed record InspectedSnapshot(SequenceNumber Sequence, Digest Digest);
 
 /// <summary>The condition of a journal.</summary>

@@ -29,7 +29,6 @@ internal sealed class RecordBuffer
     /// </summary>
     public long? SplitAt { get; set; }
 
-    /// <summary>True when all records are written.</summary>
     public bool IsDone => Written == _records.Count;
 
     public Pending this[int index] => _records[index];

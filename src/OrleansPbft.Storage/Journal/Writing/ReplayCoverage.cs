@@ -18,7 +18,6 @@ internal sealed class ReplayCoverage
     /// <summary>The last sequence number that can be executed again, starting from the newest snapshot.</summary>
     public long ReplayableTo { get; private set; }
 
-    /// <summary>The number of tracked batches and commits.</summary>
     public int Remembered => _batches.Count + _committed.Count;
 
     /// <summary>
@@ -39,7 +38,6 @@ internal sealed class ReplayCoverage
         Advance();
     }
 
-    /// <summary>Notes that a snapshot became durable.</summary>
     public void OnSnapshot(long sequence)
     {
         Snapshot = sequence;
