@@ -1,8 +1,4 @@
-using System.Text;
-using System.Text.Json;
-using System.Text.Json.Nodes;
 using OrleansPbft.Core;
-using Spectre.Console.Rendering;
 
 namespace OrleansPbft.ClientConsole;
 

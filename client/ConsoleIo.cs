@@ -1,4 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
 using OrleansPbft.ClientConsole.Prompt;
 
 namespace OrleansPbft.ClientConsole;

@@ -1,6 +1,5 @@
 using System.CommandLine.Help;
 using System.CommandLine.Invocation;
-using System.CommandLine.Parsing;
 using OrleansPbft.ClientConsole.Commands;
 using OrleansPbft.ClientConsole.Prompt;
 

@@ -1,4 +1,3 @@
-using System.Security.Cryptography;
 using OrleansPbft.ClientConsole.Backups;
 using OrleansPbft.ClientConsole.Clusters;
 using OrleansPbft.ClientConsole.Ledger;

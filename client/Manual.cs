@@ -1,5 +1,3 @@
-using System.Text.RegularExpressions;
-
 namespace OrleansPbft.ClientConsole;
 
 /// <summary>The manual's pages, embedded so that messages can refer to the help for the same release.</summary>

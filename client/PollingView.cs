@@ -1,7 +1,3 @@
-using System.Globalization;
-using Spectre.Console;
-using Spectre.Console.Rendering;
-
 namespace OrleansPbft.ClientConsole;
 
 /// <summary>

@@ -1,5 +1,3 @@
-using System.Runtime.InteropServices;
-
 namespace OrleansPbft.ClientConsole;
 
 /// <summary>Prepares the terminal on Windows, for which .NET has no API.</summary>

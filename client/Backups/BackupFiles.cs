@@ -1,7 +1,4 @@
-using System.Text;
-using System.Text.Json.Nodes;
 using OrleansPbft.Core;
-using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Backups;
 

@@ -1,5 +1,3 @@
-using OrleansPbft.Storage;
-
 namespace OrleansPbft.ClientConsole.Backups;
 
 /// <summary>A backup that the command line names: a file, a pipe, or - for standard input.</summary>

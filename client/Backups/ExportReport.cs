@@ -1,6 +1,3 @@
-using System.Text;
-using System.Text.Json.Nodes;
-
 namespace OrleansPbft.ClientConsole.Backups;
 
 /// <summary>Tells what an import would refuse, carry or leave out of the grains' lines of an export.</summary>

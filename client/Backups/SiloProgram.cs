@@ -1,6 +1,4 @@
-using System.Diagnostics;
 using OrleansPbft.ClientConsole.Commands;
-using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Backups;
 

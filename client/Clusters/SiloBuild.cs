@@ -1,5 +1,3 @@
-using System.Runtime.InteropServices;
-
 namespace OrleansPbft.ClientConsole.Clusters;
 
 /// <summary>Finds or builds the assembly of a silo.</summary>

@@ -1,6 +1,4 @@
-using System.Diagnostics;
 using System.Net;
-using System.Text.RegularExpressions;
 
 namespace OrleansPbft.ClientConsole.Clusters;
 

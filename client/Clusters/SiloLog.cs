@@ -1,5 +1,3 @@
-using System.Text;
-
 namespace OrleansPbft.ClientConsole.Clusters;
 
 /// <summary>Writes a silo's log file. If the disk is full, lines are dropped, and the silo keeps running.</summary>

@@ -1,4 +1,3 @@
-using System.Text.Json.Serialization;
 using OrleansPbft.ClientConsole.Commands;
 
 namespace OrleansPbft.ClientConsole.Clusters;

@@ -1,4 +1,3 @@
-using System.CommandLine.Parsing;
 using OrleansPbft.ClientConsole.Backups;
 using OrleansPbft.ClientConsole.Commands;
 using OrleansPbft.ClientConsole.Keys;

@@ -1,5 +1,4 @@
 using OrleansPbft.ClientConsole.Ledger;
-using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

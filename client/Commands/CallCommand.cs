@@ -1,5 +1,3 @@
-using System.Text;
-using System.Text.Json;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.ClientConsole.Commands;

@@ -1,5 +1,3 @@
-using System.Diagnostics;
-using System.Text.Json;
 using OrleansPbft.ClientConsole.Backups;
 
 namespace OrleansPbft.ClientConsole.Commands;

@@ -1,6 +1,3 @@
-using Spectre.Console;
-using Spectre.Console.Rendering;
-
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>Formats the status of a circle, as text and as JSON.</summary>

@@ -1,5 +1,4 @@
 using System.CommandLine.Invocation;
-using System.Text;
 using OrleansPbft.ClientConsole.Prompt;
 
 namespace OrleansPbft.ClientConsole.Commands;

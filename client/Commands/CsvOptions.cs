@@ -1,4 +1,3 @@
-using System.CommandLine;
 using OrleansPbft.ClientConsole.Tables;
 
 namespace OrleansPbft.ClientConsole.Commands;

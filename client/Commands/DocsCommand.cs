@@ -1,5 +1,3 @@
-using System.Text;
-
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>docs: prints the <see cref="Manual"/>.</summary>

@@ -1,5 +1,3 @@
-using System.Text.Json;
-
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>status events: shows recent events at the replicas, and new ones as they happen.</summary>

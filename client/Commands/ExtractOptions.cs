@@ -1,8 +1,5 @@
-using System.CommandLine;
-using System.Security.Cryptography;
 using OrleansPbft.ClientConsole.Backups;
 using OrleansPbft.ClientConsole.Tables;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

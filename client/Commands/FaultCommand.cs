@@ -1,4 +1,3 @@
-using System.Globalization;
 using OrleansPbft.Node;
 
 namespace OrleansPbft.ClientConsole.Commands;

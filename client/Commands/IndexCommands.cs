@@ -1,5 +1,3 @@
-using System.Text.Json;
-
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>grains find and grains indexes: query the indexes of a grain type, and show how far they are filled.</summary>

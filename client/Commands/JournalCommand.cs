@@ -1,5 +1,4 @@
 using OrleansPbft.Core;
-using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

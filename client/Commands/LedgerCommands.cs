@@ -1,4 +1,3 @@
-using System.Text;
 using OrleansPbft.ClientConsole.Ledger;
 
 namespace OrleansPbft.ClientConsole.Commands;

@@ -1,4 +1,3 @@
-using System.Globalization;
 using OrleansPbft.ClientConsole.Tables;
 
 namespace OrleansPbft.ClientConsole.Commands;

@@ -1,7 +1,3 @@
-using System.Text.Json;
-using Spectre.Console;
-using Spectre.Console.Rendering;
-
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary><c>status log</c>: the message log of one replica.</summary>

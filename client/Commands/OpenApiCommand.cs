@@ -1,6 +1,4 @@
-using System.Text;
 using OrleansPbft.ClientConsole.Backups;
-using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

@@ -1,5 +1,3 @@
-using System.Text.Json;
-
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>

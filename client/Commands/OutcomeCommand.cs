@@ -1,5 +1,3 @@
-using System.Text.Json;
-
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>grains outcome: says whether the call with an id has gone through, and never runs it.</summary>

@@ -1,6 +1,3 @@
-using System.CommandLine;
-using System.Text.Json;
-using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Tables;
 
 namespace OrleansPbft.ClientConsole.Commands;

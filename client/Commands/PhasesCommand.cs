@@ -1,8 +1,3 @@
-using System.Globalization;
-using System.Text.Json;
-using Spectre.Console;
-using Spectre.Console.Rendering;
-
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>

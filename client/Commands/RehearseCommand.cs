@@ -1,6 +1,5 @@
 using OrleansPbft.ClientConsole.Backups;
 using OrleansPbft.ClientConsole.Clusters;
-using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

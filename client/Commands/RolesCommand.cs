@@ -1,4 +1,3 @@
-using System.Text.Json;
 using OrleansPbft.ClientConsole.Keys;
 
 namespace OrleansPbft.ClientConsole.Commands;

@@ -1,6 +1,3 @@
-using System.Text.Json;
-using System.Text.Json.Nodes;
-
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>keys sealing, and the options with which other commands seal and open values.</summary>

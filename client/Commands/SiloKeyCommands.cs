@@ -1,5 +1,4 @@
 using OrleansPbft.ClientConsole.Keys;
-using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

@@ -1,5 +1,3 @@
-using Spectre.Console.Rendering;
-
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>status: shows the status that each replica reports.</summary>

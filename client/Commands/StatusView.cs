@@ -1,7 +1,3 @@
-using System.Text.Json;
-using Spectre.Console;
-using Spectre.Console.Rendering;
-
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>Formats the status reports of a cluster's replicas, as text and as JSON.</summary>

@@ -1,4 +1,3 @@
-using System.Text.Json;
 using OrleansPbft.ClientConsole.Traces;
 
 namespace OrleansPbft.ClientConsole.Commands;

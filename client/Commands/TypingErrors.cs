@@ -1,6 +1,3 @@
-using System.CommandLine.Parsing;
-using System.Globalization;
-using System.Text.RegularExpressions;
 using OrleansPbft.ClientConsole.Prompt;
 
 namespace OrleansPbft.ClientConsole.Commands;

@@ -1,5 +1,4 @@
 using OrleansPbft.ClientConsole.Backups;
-using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

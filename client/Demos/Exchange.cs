@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using System.Diagnostics.CodeAnalysis;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.ClientConsole.Demos;

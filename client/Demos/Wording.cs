@@ -1,5 +1,3 @@
-using System.Globalization;
-using System.Text;
 using System.Text.Unicode;
 using OrleansPbft.ClientConsole.Commands;
 using OrleansPbft.Core;

@@ -1,4 +1,3 @@
-using System.Globalization;
 using OrleansPbft.ClientConsole.Clusters;
 using OrleansPbft.ClientConsole.Commands;
 

@@ -1,4 +1,3 @@
-using System.Text;
 using OrleansPbft.ClientConsole.Commands;
 
 namespace OrleansPbft.ClientConsole.Keys;

@@ -1,6 +1,4 @@
 using System.Net;
-using System.Text.Json;
-using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Keys;
 

@@ -1,10 +1,4 @@
-using System.Buffers;
-using System.Globalization;
-using System.Text;
-using System.Text.Json;
-using System.Text.Json.Serialization;
 using OrleansPbft.Core;
-using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Ledger;
 

@@ -1,6 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
-using System.Text;
-
 namespace OrleansPbft.ClientConsole.Prompt;
 
 /// <summary>Splits a line of the prompt into words, as a shell does.</summary>

@@ -1,6 +1,3 @@
-using System.Buffers;
-using System.Text.Json;
-using OrleansPbft.Client;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.ClientConsole.Tables;

@@ -1,5 +1,3 @@
-using System.Text.RegularExpressions;
-
 namespace OrleansPbft.ClientConsole.Tables;
 
 /// <summary>Undoes a file's escapes and spellings of null, and refuses what a spreadsheet may have damaged.</summary>

@@ -1,5 +1,3 @@
-using OrleansPbft.Client;
-
 namespace OrleansPbft.ClientConsole.Tables;
 
 /// <summary>The place of a value in a table: one column, or for an object the columns of its members.</summary>

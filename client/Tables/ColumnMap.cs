@@ -1,5 +1,4 @@
 using OrleansPbft.Core;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Tables;
 

@@ -1,5 +1,4 @@
 using CsvHelper;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole.Tables;
 

@@ -1,9 +1,6 @@
 using System.Buffers.Binary;
 using System.Numerics;
-using System.Security.Cryptography;
-using System.Text.Json;
 using Microsoft.Win32.SafeHandles;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole.Tables;
 

@@ -1,7 +1,4 @@
-using System.Buffers;
-using System.Globalization;
 using System.Numerics;
-using System.Text.RegularExpressions;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.ClientConsole.Tables;

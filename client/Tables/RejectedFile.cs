@@ -1,5 +1,3 @@
-using OrleansPbft.Security;
-
 namespace OrleansPbft.ClientConsole.Tables;
 
 /// <summary>Collects the rows that a run has not loaded, with their reasons, in a table that can be corrected and loaded.</summary>

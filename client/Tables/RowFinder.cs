@@ -1,6 +1,3 @@
-using System.Globalization;
-using System.Text;
-
 namespace OrleansPbft.ClientConsole.Tables;
 
 /// <summary>Decides for each line of a file whether it is a row, is skipped or is refused. It judges a line by its shape.</summary>

@@ -1,7 +1,3 @@
-using System.Globalization;
-using System.Security.Cryptography;
-using System.Text;
-
 namespace OrleansPbft.ClientConsole.Tables;
 
 /// <summary>A cell of <see cref="RejectedFile.RowColumn"/>, which names the row's record in the progress file.</summary>

@@ -1,6 +1,4 @@
-using System.Globalization;
 using System.Runtime.CompilerServices;
-using OrleansPbft.Client;
 
 namespace OrleansPbft.ClientConsole.Tables;
 

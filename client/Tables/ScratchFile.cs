@@ -1,5 +1,3 @@
-using OrleansPbft.Security;
-
 namespace OrleansPbft.ClientConsole.Tables;
 
 /// <summary>Creates private files in the temporary directory that end with their process, even if that is killed.</summary>

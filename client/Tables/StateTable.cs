@@ -1,8 +1,3 @@
-using System.Globalization;
-using System.Text.Json;
-using System.Text.Json.Nodes;
-using OrleansPbft.Client;
-
 namespace OrleansPbft.ClientConsole.Tables;
 
 /// <summary>Writes the states of one grain type as a table, from the replicas' answers or from stored records.</summary>

@@ -1,6 +1,3 @@
-using System.Security.Cryptography;
-using OrleansPbft.Security;
-
 namespace OrleansPbft.ClientConsole.Tables;
 
 /// <summary>The line of a file that names its columns, and how the file is written.</summary>

@@ -1,7 +1,3 @@
-using System.Security.Cryptography;
-using System.Text;
-using OrleansPbft.Client;
-
 namespace OrleansPbft.ClientConsole.Tables;
 
 /// <summary>Checks a table, begins or continues its load, and reports the result.</summary>

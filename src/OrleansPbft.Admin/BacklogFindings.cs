@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Admin;
 
 /// <summary>Reports the grains' backlogs: scheduled work, outbox requests, index fills and migrations.</summary>

@@ -1,4 +1,3 @@
-using OrleansPbft.Core;
 using static System.FormattableString;
 
 namespace OrleansPbft.Admin;

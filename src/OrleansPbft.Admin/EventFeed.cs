@@ -1,7 +1,5 @@
-using System.Globalization;
 using System.Net.ServerSentEvents;
 using System.Runtime.CompilerServices;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Admin;
 

@@ -1,6 +1,4 @@
 using System.Security.Cryptography.X509Certificates;
-using System.Text.Json;
-using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.Admin;

@@ -1,6 +1,3 @@
-using System.Text;
-using System.Text.Json;
-using Microsoft.Extensions.Configuration;
 using OrleansPbft.Security;
 
 namespace OrleansPbft.Admin;

@@ -1,10 +1,3 @@
-using System.Collections.Immutable;
-using System.Diagnostics.CodeAnalysis;
-using System.Runtime.InteropServices;
-using System.Text;
-using System.Text.Json;
-using OrleansPbft.Client;
-
 namespace OrleansPbft;
 
 /// <summary>

@@ -1,5 +1,3 @@
-using OrleansPbft.Client;
-
 namespace OrleansPbft;
 
 /// <summary>A client of a replicated key-value store. All reads and writes are linearizable.</summary>

@@ -1,6 +1,3 @@
-using System.Diagnostics;
-using OrleansPbft.Client;
-
 namespace OrleansPbft;
 
 /// <summary>

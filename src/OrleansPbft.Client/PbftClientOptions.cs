@@ -1,5 +1,3 @@
-using OrleansPbft.Client;
-
 namespace OrleansPbft;
 
 /// <summary>Everything that configures a <see cref="PbftClient"/>: where the cluster is, the key, and the limits.</summary>

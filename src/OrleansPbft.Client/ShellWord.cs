@@ -1,5 +1,3 @@
-using System.Buffers;
-
 namespace OrleansPbft.Client;
 
 /// <summary>Writes a value into a command that we suggest, so that the shell and the console's prompt read just that value.</summary>

@@ -1,7 +1,3 @@
-using System.Buffers;
-using System.Globalization;
-using System.Text;
-
 namespace OrleansPbft.Client;
 
 /// <summary>Escapes untrusted text for terminals and logs, so that it neither controls them nor hides anything.</summary>

@@ -1,5 +1,3 @@
-using System.Runtime.InteropServices;
-
 namespace OrleansPbft.Core;
 
 /// <summary>The <see cref="Effect"/>s of one step. The host must perform them in this order.</summary>

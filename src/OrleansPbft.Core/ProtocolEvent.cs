@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using static OrleansPbft.Core.ProtocolEventKind;
 
 namespace OrleansPbft.Core;

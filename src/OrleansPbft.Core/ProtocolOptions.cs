@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft;
 
 /// <summary>

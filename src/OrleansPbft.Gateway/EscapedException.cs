@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using OrleansPbft.Client;
 
 namespace OrleansPbft.Gateway;
 

@@ -1,5 +1,4 @@
 using System.Diagnostics;
-using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 

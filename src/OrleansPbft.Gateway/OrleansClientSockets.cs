@@ -1,10 +1,6 @@
 using System.Net.Sockets;
 using System.Reflection;
-using Microsoft.AspNetCore.Connections;
-using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
-using Microsoft.Extensions.Options;
-using Orleans.Configuration;
 
 namespace OrleansPbft.Gateway;
 

@@ -1,7 +1,4 @@
 using System.Text;
-using Microsoft.Extensions.DependencyInjection;
-using OrleansPbft.Client;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.Gateway;
 

@@ -1,12 +1,6 @@
 using System.Security.Cryptography;
-using Microsoft.AspNetCore.Connections;
-using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Options;
-using Orleans.Configuration;
-using Orleans.Connections.Security;
 using OrleansPbft;
 using OrleansPbft.Gateway;
-using OrleansPbft.Security;
 
 namespace Orleans.Hosting;
 

@@ -1,8 +1,5 @@
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
-using Microsoft.AspNetCore.Connections;
-using Orleans.Connections.Security;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.Gateway;
 

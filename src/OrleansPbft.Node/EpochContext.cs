@@ -1,7 +1,3 @@
-using System.Collections.Immutable;
-using OrleansPbft.Services;
-using OrleansPbft.Storage;
-
 namespace OrleansPbft.Node;
 
 /// <summary>

@@ -1,8 +1,3 @@
-using System.Diagnostics;
-using Microsoft.Extensions.Logging;
-using OrleansPbft.Services;
-using OrleansPbft.Storage;
-
 namespace OrleansPbft.Node;
 
 /// <summary>A replica with its state, journal, keys, event loop and monitor. A host lasts for one epoch.</summary>

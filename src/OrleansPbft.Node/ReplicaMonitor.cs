@@ -1,7 +1,3 @@
-using System.Collections.Immutable;
-using System.Diagnostics;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.Node;
 
 /// <summary>

@@ -1,6 +1,3 @@
-using Microsoft.Extensions.Logging;
-using OrleansPbft.Storage;
-
 namespace OrleansPbft.Node;
 
 /// <summary>Where a replica keeps its journal and the rows of its state.</summary>

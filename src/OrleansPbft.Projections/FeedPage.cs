@@ -1,6 +1,3 @@
-using System.Text;
-using OrleansPbft.ReplicatedGrains;
-
 namespace OrleansPbft.Projections;
 
 /// <summary>How far a projection has read. <see cref="ProjectionPosition"/> explains and stores the parts.</summary>

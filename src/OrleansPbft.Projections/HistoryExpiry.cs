@@ -1,5 +1,3 @@
-using OrleansPbft.ReplicatedGrains;
-
 namespace OrleansPbft.Projections;
 
 /// <summary>Deletes the rows of history entries that the replicas no longer keep.</summary>

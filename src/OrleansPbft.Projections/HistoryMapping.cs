@@ -1,7 +1,3 @@
-using System.Text;
-using Microsoft.EntityFrameworkCore;
-using OrleansPbft.ReplicatedGrains;
-
 namespace OrleansPbft.Projections;
 
 /// <summary>A mapping whose rows must go when their entries expire, which the change feed does not report.</summary>

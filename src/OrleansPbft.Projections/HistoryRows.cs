@@ -1,6 +1,3 @@
-using System.ComponentModel.DataAnnotations;
-using Microsoft.EntityFrameworkCore;
-
 namespace OrleansPbft;
 
 /// <summary>A row that comes from an entry of a grain's history. The projection sets these columns.</summary>

@@ -1,7 +1,4 @@
 using System.Security.Cryptography;
-using System.Text;
-using Microsoft.EntityFrameworkCore;
-using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Projections;
 

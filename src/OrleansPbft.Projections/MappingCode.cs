@@ -1,8 +1,6 @@
 using System.Collections;
-using System.Globalization;
 using System.Reflection;
 using System.Reflection.Emit;
-using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Projections;
 

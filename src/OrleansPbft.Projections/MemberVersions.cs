@@ -1,5 +1,4 @@
 using System.Text.Json;
-using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Projections;
 

@@ -1,13 +1,7 @@
-using System.Data.Common;
 using System.Runtime.ExceptionServices;
 using System.Threading.Channels;
-using Microsoft.EntityFrameworkCore;
-using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
-using Microsoft.Extensions.Logging;
-using OrleansPbft.Projections;
-using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft;
 

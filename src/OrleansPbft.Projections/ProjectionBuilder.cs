@@ -1,6 +1,3 @@
-using OrleansPbft.Projections;
-using OrleansPbft.ReplicatedGrains;
-
 namespace OrleansPbft;
 
 /// <summary>

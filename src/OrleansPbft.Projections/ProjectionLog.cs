@@ -1,5 +1,3 @@
-using Microsoft.Extensions.Logging;
-
 namespace OrleansPbft.Projections;
 
 /// <summary>The log entries of projections (docs/reference/telemetry.md).</summary>

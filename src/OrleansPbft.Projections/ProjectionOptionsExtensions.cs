@@ -1,6 +1,3 @@
-using Microsoft.EntityFrameworkCore;
-using OrleansPbft.Projections;
-
 namespace OrleansPbft;
 
 /// <summary>Gives another context the columns of a projection's default database.</summary>

@@ -1,7 +1,3 @@
-using Microsoft.EntityFrameworkCore;
-using Microsoft.Extensions.DependencyInjection;
-using OrleansPbft.Projections;
-
 namespace OrleansPbft;
 
 /// <summary>

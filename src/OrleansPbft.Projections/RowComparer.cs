@@ -1,9 +1,6 @@
 using System.Collections;
 using System.Reflection;
 using System.Text.Json;
-using Microsoft.EntityFrameworkCore;
-using Microsoft.EntityFrameworkCore.Metadata;
-using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Projections;
 

@@ -1,6 +1,3 @@
-using Microsoft.EntityFrameworkCore;
-using OrleansPbft.ReplicatedGrains;
-
 namespace OrleansPbft.Projections;
 
 /// <summary>Writes the rows of a <see cref="Mapping"/>, and keeps only those that the table returns unchanged.</summary>

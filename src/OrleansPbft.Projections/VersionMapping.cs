@@ -1,6 +1,3 @@
-using Microsoft.EntityFrameworkCore;
-using OrleansPbft.ReplicatedGrains;
-
 namespace OrleansPbft.Projections;
 
 /// <summary>See <see cref="GrainProjectionBuilder.MapVersions"/>.</summary>

@@ -1,5 +1,3 @@
-using OrleansPbft.ReplicatedGrains;
-
 namespace OrleansPbft;
 
 /// <summary>One page of a durable collection, on which f + 1 replicas agree.</summary>

@@ -1,6 +1,3 @@
-using System.Runtime.CompilerServices;
-using System.Text.Json;
-using OrleansPbft.ReplicatedGrains;
 using static OrleansPbft.ReplicatedGrains.PrivateGrainGuard;
 
 namespace OrleansPbft;

@@ -1,5 +1,3 @@
-using OrleansPbft.ReplicatedGrains;
-
 namespace OrleansPbft;
 
 /// <summary>Reads pages of replicated grains with their states, which is much faster than one read for each grain.</summary>

@@ -1,5 +1,3 @@
-using System.Text.Json;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Decides who may see a grain call in the ledger. No code of the application runs.</summary>

@@ -1,10 +1,7 @@
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Hosting;
-using Microsoft.Extensions.Options;
 using OrleansPbft;
-using OrleansPbft.Gateway;
-using OrleansPbft.ReplicatedGrains;
 
 namespace Microsoft.Extensions.DependencyInjection;
 

@@ -1,6 +1,4 @@
-using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft;
-using OrleansPbft.Gateway;
 
 namespace Orleans.Hosting;
 

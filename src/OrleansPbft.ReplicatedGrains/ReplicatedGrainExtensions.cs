@@ -1,8 +1,3 @@
-using Microsoft.Extensions.Logging;
-using Orleans.Streams;
-using OrleansPbft.Gateway;
-using OrleansPbft.ReplicatedGrains;
-
 namespace OrleansPbft;
 
 /// <summary>Gets references through which a client calls replicated grains.</summary>

@@ -1,6 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
-using OrleansPbft.ReplicatedGrains;
-
 namespace OrleansPbft;
 
 /// <summary>A replicated grain whose state follows from its events, in place of Orleans' <c>JournaledGrain</c>.</summary>

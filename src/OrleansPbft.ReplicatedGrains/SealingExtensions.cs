@@ -1,5 +1,3 @@
-using OrleansPbft.ReplicatedGrains;
-
 namespace OrleansPbft;
 
 /// <summary>Seals values for named domains, and publishes their keys (see <c>pbft docs secrets</c>).</summary>

@@ -1,6 +1,3 @@
-using Orleans.Streams;
-using OrleansPbft.ReplicatedGrains;
-
 namespace OrleansPbft;
 
 /// <summary>Gets tokens with which a client or an ordinary grain resumes a stream of replicated grains.</summary>

@@ -1,5 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
-
 namespace OrleansPbft.Security;
 
 /// <summary>A bounded map with approximate least-recently-used eviction. Thread-safe.</summary>

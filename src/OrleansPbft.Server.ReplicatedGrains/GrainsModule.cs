@@ -2,11 +2,7 @@ using System.Diagnostics.Metrics;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
 using Orleans.Serialization.Configuration;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
 using OrleansPbft.Node;
-using OrleansPbft.ReplicatedGrains;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 

@@ -1,12 +1,9 @@
 using System.ComponentModel.Design;
 using Microsoft.Extensions.DependencyInjection.Extensions;
-using Orleans.Metadata;
 using Orleans.Runtime.GrainDirectory;
 using Orleans.Runtime.Placement;
 using OrleansPbft;
-using OrleansPbft.Client;
 using OrleansPbft.Gateway;
-using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Server;
 
 namespace Orleans.Hosting;

@@ -1,6 +1,4 @@
 using Orleans.Streams;
-using OrleansPbft.Client;
-using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft;
 

@@ -1,5 +1,3 @@
-using System.Reflection;
-
 namespace OrleansPbft.Server;
 
 internal static class ProductVersion

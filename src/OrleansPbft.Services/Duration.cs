@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace OrleansPbft.Services;
 
 /// <summary>Reads a duration that a person has written.</summary>

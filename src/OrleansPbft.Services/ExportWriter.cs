@@ -1,8 +1,3 @@
-using System.Buffers;
-using System.Text;
-using System.Text.Encodings.Web;
-using System.Text.Json;
-
 namespace OrleansPbft.Services;
 
 /// <summary>Writes the rows of a state as the lines of an export, with one line for each value.</summary>

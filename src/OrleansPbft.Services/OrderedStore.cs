@@ -1,6 +1,3 @@
-using System.Buffers.Binary;
-using System.Text;
-
 namespace OrleansPbft.Services;
 
 /// <summary>Adds versions and the deletion of prefixes to a <see cref="StateTable"/>. Not thread-safe.</summary>

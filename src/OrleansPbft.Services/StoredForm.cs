@@ -1,9 +1,4 @@
-using System.Buffers;
 using System.Buffers.Text;
-using System.Text;
-using System.Text.Encodings.Web;
-using System.Text.Json;
-using System.Text.Unicode;
 using MessagePack;
 using SerializerFoundation;
 

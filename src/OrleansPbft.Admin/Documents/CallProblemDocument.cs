@@ -1,5 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
-
 namespace OrleansPbft.Admin;
 
 /// <summary>A call of a replicated grain on whose outcome the replicas did not all agree.</summary>

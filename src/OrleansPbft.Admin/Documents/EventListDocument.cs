@@ -1,5 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
-
 namespace OrleansPbft.Admin;
 
 /// <summary>The JSON of <c>GET /v1/events</c>: the newest events at the replicas of a silo.</summary>

@@ -1,8 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
-using System.Globalization;
-using System.Text.Json;
-using System.Text.Json.Serialization;
-
 namespace OrleansPbft.Admin;
 
 /// <summary>The JSON of <c>GET /v1/faults</c>: which replicas have injected faults.</summary>

@@ -1,5 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
-
 namespace OrleansPbft.Admin;
 
 /// <summary>Grain calls that a silo refuses, because such calls have hung or its process has ended during them.</summary>

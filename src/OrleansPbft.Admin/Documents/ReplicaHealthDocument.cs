@@ -1,5 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
-
 namespace OrleansPbft.Admin;
 
 /// <summary>A replica's report on its own health and on the health of its peers (see <c>pbft docs health</c>).</summary>

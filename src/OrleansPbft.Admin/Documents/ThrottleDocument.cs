@@ -1,5 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
-
 namespace OrleansPbft.Admin;
 
 /// <summary>A client that a replica throttles to leave time for other clients (see <c>pbft docs health</c>).</summary>

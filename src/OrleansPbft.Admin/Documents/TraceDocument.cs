@@ -1,6 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
-using System.Text.Json.Serialization;
-
 namespace OrleansPbft.Admin;
 
 /// <summary>The JSON of <c>GET /v1/traces/{id}</c>: a message sequence diagram.</summary>

@@ -1,5 +1,3 @@
-using System.Globalization;
-using Microsoft.Extensions.Configuration;
 using OpenTelemetry.Exporter;
 
 namespace OrleansPbft.Admin;

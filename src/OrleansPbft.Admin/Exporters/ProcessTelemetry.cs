@@ -1,6 +1,3 @@
-using System.Globalization;
-using Microsoft.Extensions.Configuration;
-
 namespace OrleansPbft.Admin;
 
 /// <summary>

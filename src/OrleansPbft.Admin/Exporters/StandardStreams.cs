@@ -1,5 +1,3 @@
-using System.Text;
-
 namespace OrleansPbft.Admin;
 
 /// <summary>Sets up this process's standard streams, and writes to them.</summary>

@@ -1,8 +1,3 @@
-using System.Security.Cryptography;
-using System.Text;
-using System.Text.Json;
-using OrleansPbft.Circles;
-
 namespace OrleansPbft;
 
 /// <summary>

@@ -1,8 +1,5 @@
-using System.Buffers.Binary;
 using System.Buffers.Text;
 using System.Runtime.Intrinsics;
-using System.Security.Cryptography;
-using System.Text;
 
 namespace OrleansPbft.Circles;
 

@@ -1,5 +1,3 @@
-using System.Security.Cryptography;
-
 namespace OrleansPbft;
 
 /// <summary>The private keys of a party or a guest of a circle. One signs its messages, and the other opens its charters.</summary>

@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using OrleansPbft.Storage;
 using RecordCodec = OrleansPbft.GrainStore.RecordCodec;
 

@@ -1,5 +1,3 @@
-using System.Diagnostics;
-
 namespace OrleansPbft.Circles;
 
 /// <summary>The call at a position has hung, or has failed in a way that another machine may not share.</summary>

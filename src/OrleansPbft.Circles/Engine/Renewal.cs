@@ -1,5 +1,3 @@
-using System.Text;
-
 namespace OrleansPbft.Circles;
 
 /// <summary>A party's work for the next charter (docs/internals/circles.md#renewal).</summary>

@@ -1,5 +1,3 @@
-using System.Buffers.Binary;
-
 namespace OrleansPbft.Circles;
 
 /// <summary>A circle's rows after its last settled entry: those of the <see cref="CircleCopy"/>, and the changes since it was saved.</summary>

@@ -1,7 +1,4 @@
-using System.Net;
 using System.Net.Http.Json;
-using System.Net.Sockets;
-using OrleansPbft.Client;
 
 namespace OrleansPbft;
 

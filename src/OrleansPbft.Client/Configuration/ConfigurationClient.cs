@@ -1,5 +1,3 @@
-using System.Text.Json;
-
 namespace OrleansPbft.Client;
 
 /// <summary>Sends commands to the replicated service that manages the cluster's configuration.</summary>

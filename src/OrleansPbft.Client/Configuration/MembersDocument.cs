@@ -1,5 +1,3 @@
-using System.Text.Json.Serialization;
-
 namespace OrleansPbft.Client;
 
 /// <summary>The JSON of <c>GET /v1/members</c>. It lists the members, the open proposals and the past epochs.</summary>

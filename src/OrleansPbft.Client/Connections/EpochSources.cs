@@ -1,5 +1,3 @@
-using System.Security.Cryptography.X509Certificates;
-
 namespace OrleansPbft.Client;
 
 /// <summary>Fetches the certificates of past epochs with <c>GET /v1/epochs</c>.</summary>

@@ -1,6 +1,3 @@
-using System.Collections.Immutable;
-using System.Diagnostics;
-
 namespace OrleansPbft.Client;
 
 /// <summary>Connects to every replica of a federation. No single replica is trusted.</summary>

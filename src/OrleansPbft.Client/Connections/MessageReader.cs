@@ -1,6 +1,3 @@
-using System.Buffers;
-using System.Net.WebSockets;
-
 namespace OrleansPbft.Client;
 
 /// <summary>

@@ -1,6 +1,3 @@
-using System.Net.Sockets;
-using System.Text.Json;
-using System.Text.Json.Serialization;
 using System.Text.Json.Serialization.Metadata;
 
 namespace OrleansPbft.Client;

@@ -1,9 +1,3 @@
-using System.Collections.Concurrent;
-using System.Diagnostics;
-using System.Net;
-using System.Net.WebSockets;
-using System.Security.Cryptography.X509Certificates;
-
 namespace OrleansPbft.Client;
 
 /// <summary>

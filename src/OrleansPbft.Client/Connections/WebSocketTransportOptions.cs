@@ -1,5 +1,3 @@
-using OrleansPbft.Client;
-
 namespace OrleansPbft;
 
 /// <summary>The time-outs and limits of a client's sockets: <see cref="PbftClientOptions.Transport"/>.</summary>

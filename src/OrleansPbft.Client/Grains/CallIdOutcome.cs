@@ -1,7 +1,3 @@
-using System.Globalization;
-using System.Text.Json;
-using System.Text.Json.Serialization;
-
 namespace OrleansPbft;
 
 /// <summary>What the replicas have recorded under a call id (see <c>pbft docs retries</c>).</summary>

@@ -1,5 +1,3 @@
-using System.Net;
-
 namespace OrleansPbft.Client;
 
 /// <summary>Retries a call until its outcome is known, or throws <see cref="PbftOutcomeUnknownException"/>.</summary>

@@ -1,5 +1,3 @@
-using System.Text.Json;
-
 namespace OrleansPbft.Client;
 
 /// <summary>Selects one page of a durable collection.</summary>

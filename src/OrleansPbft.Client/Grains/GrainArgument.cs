@@ -1,6 +1,3 @@
-using System.Runtime.InteropServices;
-using System.Text.Json;
-
 namespace OrleansPbft.Client;
 
 /// <summary>An argument of a <see cref="GrainCall"/>. Either all arguments of a call have names, or none has.</summary>

@@ -1,7 +1,3 @@
-using System.Runtime.CompilerServices;
-using System.Text;
-using System.Text.Json;
-
 namespace OrleansPbft.Client;
 
 /// <summary>The result of a call, with the fields of its <see cref="BundleAnswer"/>.</summary>

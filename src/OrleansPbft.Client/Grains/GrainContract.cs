@@ -1,5 +1,3 @@
-using System.Text.Json.Serialization;
-
 namespace OrleansPbft.Client;
 
 /// <summary>Describes the interface of a replicated grain to callers that do not have its assembly.</summary>

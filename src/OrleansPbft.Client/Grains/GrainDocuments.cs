@@ -1,10 +1,3 @@
-using System.Buffers;
-using System.Buffers.Text;
-using System.Diagnostics;
-using System.Runtime.InteropServices;
-using System.Text.Json;
-using System.Text.Json.Serialization;
-
 namespace OrleansPbft;
 
 /// <summary>One page of the keys of the existing grains of one type, sorted by their UTF-8 bytes.</summary>

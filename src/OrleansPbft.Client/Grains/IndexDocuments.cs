@@ -1,5 +1,3 @@
-using System.Text.Json.Serialization;
-
 namespace OrleansPbft;
 
 /// <summary>One page of the grains that a query of an index has found.</summary>

@@ -1,5 +1,3 @@
-using System.Text.Json.Serialization;
-
 namespace OrleansPbft;
 
 /// <summary>The progress of the <em>scan</em> that migrates a type's grains and purges retired values.</summary>

@@ -1,9 +1,3 @@
-using System.Buffers;
-using System.Buffers.Text;
-using System.Text;
-using System.Text.Json;
-using System.Text.Json.Serialization;
-
 namespace OrleansPbft.Client;
 
 /// <summary>The payload of a <see cref="SignedCall"/>.</summary>

@@ -1,6 +1,3 @@
-using System.Text.Json;
-using System.Text.Json.Serialization;
-
 namespace OrleansPbft;
 
 /// <summary>One page of grains with their states.</summary>

@@ -1,5 +1,4 @@
 using System.Security.Claims;
-using OrleansPbft.Client;
 
 namespace OrleansPbft;
 

@@ -1,6 +1,3 @@
-using System.Text.Json;
-using OrleansPbft.Client;
-
 namespace OrleansPbft;
 
 /// <summary>The proof of an entry of a grain's history is the receipt of an ordered read of that entry.</summary>

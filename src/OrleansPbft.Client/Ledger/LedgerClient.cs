@@ -1,7 +1,3 @@
-using System.Buffers;
-using System.Runtime.CompilerServices;
-using System.Text.Json;
-
 namespace OrleansPbft;
 
 /// <summary>

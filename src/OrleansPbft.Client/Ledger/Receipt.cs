@@ -1,7 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
-using System.Text;
-using OrleansPbft.Client;
-
 namespace OrleansPbft;
 
 /// <summary>

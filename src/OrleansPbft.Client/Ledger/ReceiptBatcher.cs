@@ -1,5 +1,3 @@
-using System.Diagnostics;
-
 namespace OrleansPbft.Client;
 
 /// <summary>Fetches the receipts of concurrent calls with one signed checkpoint and three reads. Thread-safe.</summary>

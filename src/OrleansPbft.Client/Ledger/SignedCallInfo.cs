@@ -1,6 +1,3 @@
-using System.Text.Json;
-using OrleansPbft.Client;
-
 namespace OrleansPbft;
 
 /// <summary>The final outcome of a call that a user has signed.</summary>

@@ -1,5 +1,3 @@
-using System.Collections.Concurrent;
-
 namespace OrleansPbft.Client;
 
 /// <summary>Sends <em>long polls</em>: reads that a replica answers only after a change. Thread-safe.</summary>

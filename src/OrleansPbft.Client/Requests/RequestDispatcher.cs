@@ -1,6 +1,3 @@
-using System.Diagnostics;
-using System.Security.Cryptography;
-
 namespace OrleansPbft.Client;
 
 /// <summary>

@@ -1,6 +1,3 @@
-using OrleansPbft.Security;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.Client;
 
 /// <summary>A domain's public sealing key, signed by its authority (docs/reference/sealed-format.md).</summary>

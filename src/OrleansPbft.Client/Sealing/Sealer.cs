@@ -1,11 +1,3 @@
-using System.Collections.Concurrent;
-using System.Runtime.CompilerServices;
-using System.Security.Cryptography;
-using System.Text;
-using OrleansPbft.Core;
-using OrleansPbft.Security;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.Client;
 
 /// <summary>Seals values with one client's key, for the published keys that it has verified. Thread-safe.</summary>

@@ -1,6 +1,3 @@
-using System.Net;
-using System.Net.Sockets;
-
 namespace OrleansPbft.Client;
 
 /// <summary>Opens the TCP connections of links, clients and HTTP requests, with Happy Eyeballs (RFC 8305).</summary>

@@ -1,6 +1,3 @@
-using System.Net;
-using System.Net.Sockets;
-
 namespace OrleansPbft.Client;
 
 /// <summary>Opens TCP connections with .NET's own asynchronous sockets, which work on every system.</summary>

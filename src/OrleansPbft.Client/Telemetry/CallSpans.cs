@@ -1,5 +1,3 @@
-using System.Diagnostics;
-
 namespace OrleansPbft.Client;
 
 /// <summary>Writes the spans of a client's calls (docs/reference/telemetry.md). Guarded by its owner's lock.</summary>

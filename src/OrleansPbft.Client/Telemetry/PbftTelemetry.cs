@@ -1,5 +1,3 @@
-using System.Diagnostics;
-
 namespace OrleansPbft.Client;
 
 /// <summary>The names used in traces and metrics (docs/reference/telemetry.md).</summary>

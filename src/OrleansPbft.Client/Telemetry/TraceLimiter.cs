@@ -1,5 +1,3 @@
-using System.Diagnostics;
-
 namespace OrleansPbft.Client;
 
 /// <summary>Samples the requests that arrive at a silo, and limits how many of them it traces. Thread-safe.</summary>

@@ -1,5 +1,3 @@
-using System.Buffers.Binary;
-
 namespace OrleansPbft.Core;
 
 /// <summary>Encodes the retry delay in a busy replica's refusal: microseconds in 8 bytes, little-endian.</summary>

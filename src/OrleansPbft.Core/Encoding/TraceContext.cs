@@ -1,5 +1,3 @@
-using System.Diagnostics;
-
 namespace OrleansPbft.Core;
 
 /// <summary>Reads and writes the W3C trace context that travels beside a message. The default value means none.</summary>

@@ -1,5 +1,3 @@
-using System.Runtime.CompilerServices;
-
 namespace OrleansPbft.Core;
 
 /// <summary>The outcomes of a batch's grain calls, and the endorsements that prove them.</summary>

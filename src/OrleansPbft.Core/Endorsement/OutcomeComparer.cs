@@ -1,6 +1,3 @@
-using System.Buffers;
-using System.Text;
-
 namespace OrleansPbft.Core;
 
 /// <summary>Describes, for an operator, how another replica's outcome of a call differs from ours.</summary>

@@ -1,5 +1,3 @@
-using System.Buffers;
-
 namespace OrleansPbft.Core;
 
 /// <summary>A REQUEST message, with one or more operations. It belongs to a <see cref="Session"/>.</summary>

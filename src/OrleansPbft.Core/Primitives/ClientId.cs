@@ -1,8 +1,3 @@
-using System.Buffers.Binary;
-using System.Globalization;
-using System.Text.Json.Serialization;
-using OrleansPbft.Core;
-
 namespace OrleansPbft;
 
 /// <summary>Identifies a client by the first 16 bytes of SHA-256 of its public key, read big-endian.</summary>

@@ -1,7 +1,3 @@
-using System.Buffers.Binary;
-using System.Text.Json.Serialization;
-using OrleansPbft.Core;
-
 namespace OrleansPbft;
 
 /// <summary>

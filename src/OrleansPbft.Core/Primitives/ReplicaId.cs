@@ -1,5 +1,3 @@
-using System.Text.Json.Serialization;
-
 namespace OrleansPbft;
 
 /// <summary>Identifies one of a cluster's n replicas.</summary>

@@ -1,6 +1,3 @@
-using System.Text.Json.Serialization;
-using OrleansPbft.Core;
-
 namespace OrleansPbft;
 
 /// <summary>

@@ -1,5 +1,3 @@
-using System.Text;
-
 namespace OrleansPbft.Core;
 
 /// <summary>Called when an operation has ended with an exception.</summary>

@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using OrleansPbft.Security;
 
 namespace OrleansPbft.GrainStore;

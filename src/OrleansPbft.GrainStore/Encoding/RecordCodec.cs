@@ -1,6 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Numerics;
-using System.Text;
 using System.Text.Unicode;
 using SerializerFoundation.CodeAnalysis;
 

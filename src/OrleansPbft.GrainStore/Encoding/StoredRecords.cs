@@ -1,5 +1,3 @@
-using System.Text;
-
 namespace OrleansPbft.GrainStore;
 
 /// <summary>Writes and reads the rows that have this library's own records.</summary>

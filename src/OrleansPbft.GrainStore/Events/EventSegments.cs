@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace OrleansPbft.GrainStore;
 
 /// <summary>The rows with the events of an <see cref="EventLog"/>. Each is a <i>segment</i>: an array of consecutive events.</summary>

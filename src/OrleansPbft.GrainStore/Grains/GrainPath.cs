@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace OrleansPbft.GrainStore;
 
 /// <summary>Identifies a grain, such as <c>Account/alice</c>.</summary>

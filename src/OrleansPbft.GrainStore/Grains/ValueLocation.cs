@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace OrleansPbft.GrainStore;
 
 /// <summary>The parsed key of a grain's record, of an entry of a durable collection, or of a collection that was cleared.</summary>

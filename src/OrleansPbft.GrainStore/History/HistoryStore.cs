@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace OrleansPbft.GrainStore;
 
 /// <summary>Records which entries a grain's history contains.</summary>

@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace OrleansPbft.GrainStore;
 
 /// <summary>Deletes expired entries of histories, after a batch with a scheduler poll.</summary>

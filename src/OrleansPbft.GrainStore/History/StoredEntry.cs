@@ -1,5 +1,3 @@
-using System.Text.Json;
-
 namespace OrleansPbft.GrainStore;
 
 /// <summary>The row of a <see cref="HistoryEntry"/>. Reading it needs no class of the application.</summary>

@@ -1,5 +1,3 @@
-using System.Collections.Immutable;
-
 namespace OrleansPbft.GrainStore;
 
 /// <summary>Notifies the silo of pending outbox requests, and stops waiting for former members.</summary>

@@ -1,5 +1,3 @@
-using System.Collections.Immutable;
-
 namespace OrleansPbft.GrainStore;
 
 /// <summary>A request of the outbox that waits for answers.</summary>

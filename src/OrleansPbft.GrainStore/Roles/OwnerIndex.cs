@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace OrleansPbft.GrainStore;
 
 /// <summary>Lists the grains of one class for each owner, so that an owner's scan never stops at a stranger's key.</summary>

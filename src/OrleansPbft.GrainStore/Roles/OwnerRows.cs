@@ -1,6 +1,3 @@
-using System.Globalization;
-using System.Text;
-
 namespace OrleansPbft.GrainStore;
 
 /// <summary>The owners that a grain named when it was last saved or scanned.</summary>

@@ -1,7 +1,3 @@
-using Microsoft.Extensions.Logging;
-using OrleansPbft.Services;
-using OrleansPbft.Storage;
-
 namespace OrleansPbft.Node;
 
 /// <summary>Runs the replica of one member across epochs (docs/internals/trust.md#epochs).</summary>

@@ -1,7 +1,4 @@
 using System.Security.Cryptography;
-using Microsoft.Extensions.Logging;
-using OrleansPbft.Services;
-using OrleansPbft.Storage;
 
 namespace OrleansPbft.Node;
 

@@ -1,5 +1,3 @@
-using System.Diagnostics;
-
 namespace OrleansPbft.Node;
 
 /// <summary>An envelope that has reached a replica, with the transport's information about it.</summary>

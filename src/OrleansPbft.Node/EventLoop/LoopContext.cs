@@ -1,5 +1,3 @@
-using OrleansPbft.Storage;
-
 namespace OrleansPbft.Node;
 
 /// <summary>The clock, disk and network of a replica's loop. Only here do a silo and a simulation differ.</summary>

@@ -1,5 +1,3 @@
-using System.Diagnostics;
-
 namespace OrleansPbft.Node;
 
 /// <summary>Lets several observers watch one loop. They are called in the order in which they were added.</summary>

@@ -1,6 +1,3 @@
-using System.Collections.Concurrent;
-using OrleansPbft.Storage;
-
 namespace OrleansPbft.Node;
 
 /// <summary>

@@ -1,6 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Node;
 

@@ -1,5 +1,3 @@
-using OrleansPbft.Services;
-
 namespace OrleansPbft.Node;
 
 /// <summary>Random choices from a <see cref="Xoshiro"/> that SplitMix64 has seeded. A seed always gives the same run.</summary>

@@ -1,5 +1,3 @@
-using Microsoft.Extensions.Logging;
-
 namespace OrleansPbft.Node;
 
 /// <summary>The log messages of the protocol. Their numbers are in the 2000s.</summary>

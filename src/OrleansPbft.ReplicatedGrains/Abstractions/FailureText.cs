@@ -1,5 +1,3 @@
-using System.Text;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Limits the texts of failures, which become part of outcomes.</summary>

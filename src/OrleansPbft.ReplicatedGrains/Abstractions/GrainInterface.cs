@@ -1,8 +1,3 @@
-using System.Globalization;
-using System.Reflection;
-using System.Reflection.Emit;
-using System.Runtime.CompilerServices;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>The interface of a replicated grain: its name, and the format of its keys.</summary>

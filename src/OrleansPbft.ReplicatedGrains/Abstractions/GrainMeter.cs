@@ -1,7 +1,4 @@
 using System.ComponentModel;
-using System.Diagnostics.CodeAnalysis;
-using System.Reflection;
-using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft;
 

@@ -1,8 +1,3 @@
-using System.Collections.Concurrent;
-using System.Collections.Immutable;
-using System.Reflection;
-using System.Runtime.CompilerServices;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>

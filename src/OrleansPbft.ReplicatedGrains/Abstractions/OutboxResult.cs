@@ -1,5 +1,3 @@
-using System.Text.Json.Serialization;
-
 namespace OrleansPbft;
 
 /// <summary>How a request of the outbox has ended.</summary>

@@ -1,6 +1,4 @@
 using System.Diagnostics;
-using Orleans.CodeGeneration;
-using Orleans.Serialization.Invocation;
 
 namespace OrleansPbft.ReplicatedGrains;
 

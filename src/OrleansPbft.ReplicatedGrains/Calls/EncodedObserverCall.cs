@@ -1,6 +1,3 @@
-using Microsoft.Extensions.DependencyInjection;
-using Orleans.Serialization.Invocation;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Carries an <see cref="ObserverCall"/> from a silo to an observer that Orleans hosts.</summary>

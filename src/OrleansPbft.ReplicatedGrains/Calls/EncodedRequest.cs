@@ -1,7 +1,3 @@
-using System.Reflection;
-using Orleans.CodeGeneration;
-using Orleans.Serialization.Invocation;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>

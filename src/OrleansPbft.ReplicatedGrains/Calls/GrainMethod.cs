@@ -1,9 +1,3 @@
-using System.Collections.Concurrent;
-using System.Reflection;
-using System.Runtime.CompilerServices;
-using System.Text.Json;
-using Orleans.Concurrency;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>One method of a replicated grain's interface.</summary>

@@ -1,5 +1,3 @@
-using System.Text.RegularExpressions;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Binds an <see cref="ObserverCall"/> to a method of an observer.</summary>

@@ -1,12 +1,5 @@
-using System.Buffers;
-using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Options;
 using Orleans.Serialization;
 using Orleans.Serialization.Buffers;
-using Orleans.Serialization.Cloning;
-using Orleans.Serialization.Codecs;
-using Orleans.Serialization.Configuration;
-using Orleans.Serialization.Serializers;
 using Orleans.Serialization.WireProtocol;
 using References = Orleans.Serialization.Codecs.ReferenceCodec;
 

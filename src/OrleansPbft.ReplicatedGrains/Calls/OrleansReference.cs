@@ -1,5 +1,3 @@
-using Orleans.CodeGeneration;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>

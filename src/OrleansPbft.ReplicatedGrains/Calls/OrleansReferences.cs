@@ -1,15 +1,6 @@
-using System.Diagnostics.CodeAnalysis;
-using System.Reflection;
-using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Options;
-using Orleans.CodeGeneration;
 using Orleans.GrainReferences;
 using Orleans.Metadata;
-using Orleans.Serialization.Cloning;
-using Orleans.Serialization.Configuration;
-using Orleans.Serialization.Serializers;
 using Orleans.Serialization.TypeSystem;
-using OrleansPbft.Gateway;
 
 namespace OrleansPbft.ReplicatedGrains;
 

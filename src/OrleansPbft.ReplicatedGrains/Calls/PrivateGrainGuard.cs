@@ -1,6 +1,3 @@
-using Microsoft.Extensions.DependencyInjection;
-using Orleans.Serialization.Configuration;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>

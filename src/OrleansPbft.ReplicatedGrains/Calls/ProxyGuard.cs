@@ -1,10 +1,5 @@
-using System.Buffers;
-using Microsoft.Extensions.DependencyInjection;
 using Newtonsoft.Json;
 using Orleans.Serialization.Buffers;
-using Orleans.Serialization.Cloning;
-using Orleans.Serialization.Codecs;
-using Orleans.Serialization.Serializers;
 using Orleans.Serialization.WireProtocol;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -48,18 +43,18 @@ internal sealed class ProxyGuard(IServiceProvider services) : ISpecializableCode
     internal sealed class Copier : ShallowCopier<GrainProxy>, IDerivedTypeCopier;
 
     /// <summary>Guards the JSON that Orleans' storage providers write by default.</summary>
-    internal sealed class Converter : JsonConverter
+    internal sealed class Converter : Newtonsoft.Json.JsonConverter
     {
         public override bool CanConvert(Type objectType) => objectType.IsSubclassOf(typeof(GrainProxy));
 
-        public override void WriteJson(JsonWriter writer, object? value, JsonSerializer serializer) =>
+        public override void WriteJson(JsonWriter writer, object? value, Newtonsoft.Json.JsonSerializer serializer) =>
             throw Refuse(value);
 
         public override object ReadJson(
             JsonReader reader,
             Type objectType,
             object? existingValue,
-            JsonSerializer serializer
+            Newtonsoft.Json.JsonSerializer serializer
         ) => throw Refuse(objectType);
     }
 

@@ -1,6 +1,3 @@
-using Orleans.CodeGeneration;
-using Orleans.Serialization.Invocation;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>

@@ -1,8 +1,3 @@
-using System.Globalization;
-using System.Reflection;
-using System.Reflection.Emit;
-using System.Text;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Describes all code that some methods can run, in a text that stays the same when they are built again.</summary>

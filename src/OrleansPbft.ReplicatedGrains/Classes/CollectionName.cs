@@ -1,5 +1,3 @@
-using OrleansPbft.ReplicatedGrains;
-
 namespace OrleansPbft;
 
 /// <summary>Identifies a durable collection of a grain type, for clients that read its entries. Immutable.</summary>

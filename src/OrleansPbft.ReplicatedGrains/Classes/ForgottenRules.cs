@@ -1,5 +1,3 @@
-using System.Reflection;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Finds the methods that every client could call only because no rule says who may.</summary>

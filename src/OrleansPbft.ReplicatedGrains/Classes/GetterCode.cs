@@ -1,8 +1,3 @@
-using System.Globalization;
-using System.Reflection;
-using System.Reflection.Emit;
-using System.Runtime.CompilerServices;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Describes the code that a getter or a migration can run, so that an upgrade can tell whether it has changed.</summary>

@@ -1,7 +1,3 @@
-using System.Collections.Concurrent;
-using System.Reflection;
-using Orleans.Streams;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>

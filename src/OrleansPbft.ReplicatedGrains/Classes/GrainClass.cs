@@ -1,6 +1,3 @@
-using System.Reflection;
-using Orleans.Concurrency;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>

@@ -1,7 +1,4 @@
-using System.Collections.Concurrent;
 using System.Collections.Frozen;
-using System.Text;
-using Microsoft.Extensions.DependencyInjection;
 
 namespace OrleansPbft.ReplicatedGrains;
 

@@ -1,7 +1,3 @@
-using System.Reflection;
-using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Logging;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Describes the constructor parameters of a grain class, and creates its instances.</summary>

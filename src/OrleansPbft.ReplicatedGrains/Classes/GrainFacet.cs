@@ -1,6 +1,3 @@
-using System.Reflection;
-using System.Runtime.CompilerServices;
-using Microsoft.Extensions.DependencyInjection;
 using Orleans.Transactions.Abstractions;
 
 namespace OrleansPbft.ReplicatedGrains;

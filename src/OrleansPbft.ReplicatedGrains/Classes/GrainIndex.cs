@@ -1,8 +1,4 @@
-using System.Globalization;
 using System.Linq.Expressions;
-using System.Reflection;
-using System.Runtime.CompilerServices;
-using System.Text;
 
 namespace OrleansPbft.ReplicatedGrains;
 

@@ -1,5 +1,3 @@
-using System.Reflection;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>A method with a <see cref="MigrationAttribute"/>.</summary>

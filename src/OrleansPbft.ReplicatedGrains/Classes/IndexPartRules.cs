@@ -1,6 +1,3 @@
-using System.Reflection;
-using System.Runtime.CompilerServices;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Derives the <see cref="IndexParts"/> of a property, and compares them with stored ones.</summary>

@@ -1,8 +1,3 @@
-using System.Collections;
-using System.Reflection;
-using System.Text;
-using MessagePack;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Finds the retired value that a parameter of a <see cref="GrainMigration"/> receives.</summary>

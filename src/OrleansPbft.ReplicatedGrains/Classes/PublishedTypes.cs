@@ -1,6 +1,3 @@
-using System.Reflection;
-using System.Reflection.Emit;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Finds the classes of a grain's events in its calls of <c>Publish</c>, and those of its exceptions, to describe them to clients.</summary>

@@ -1,5 +1,3 @@
-using System.Reflection;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>The methods of a grain class that have an <see cref="UpcastAttribute"/>. Thread-safe.</summary>

@@ -1,5 +1,3 @@
-using MessagePack;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>The current value of a grain's fields, of a state or of a collection entry.</summary>

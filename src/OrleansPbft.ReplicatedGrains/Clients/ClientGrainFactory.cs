@@ -1,6 +1,3 @@
-using System.Runtime.CompilerServices;
-using Microsoft.Extensions.Logging;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Creates grain references whose calls a client signs and sends to the replicas.</summary>

@@ -1,10 +1,3 @@
-using System.Collections.Concurrent;
-using System.Diagnostics.CodeAnalysis;
-using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Logging;
-using Orleans.Streams;
-using OrleansPbft.Gateway;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>

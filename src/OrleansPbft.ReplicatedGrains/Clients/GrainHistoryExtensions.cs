@@ -1,6 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
-using OrleansPbft.ReplicatedGrains;
-
 namespace OrleansPbft;
 
 /// <summary>Reads and proves the histories of grains whose class has a <see cref="KeepHistoryAttribute"/>.</summary>

@@ -1,7 +1,4 @@
 using System.ComponentModel;
-using System.Diagnostics.CodeAnalysis;
-using System.Globalization;
-using Microsoft.Extensions.Logging;
 
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 

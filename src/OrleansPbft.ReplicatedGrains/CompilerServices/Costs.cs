@@ -1,7 +1,4 @@
-using System.Collections;
 using System.ComponentModel;
-using System.Diagnostics.CodeAnalysis;
-using System.Numerics;
 
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 

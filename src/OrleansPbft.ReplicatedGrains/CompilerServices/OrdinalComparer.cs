@@ -1,6 +1,3 @@
-using System.Collections;
-using System.Runtime.CompilerServices;
-
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
 /// <summary>The default order of a type, except that strings are ordered by their code units, also in tuples.</summary>

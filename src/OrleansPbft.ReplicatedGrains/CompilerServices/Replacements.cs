@@ -1,11 +1,4 @@
-using System.Collections.Immutable;
 using System.ComponentModel;
-using System.Diagnostics.CodeAnalysis;
-using System.Reflection;
-using System.Runtime.CompilerServices;
-using System.Text;
-using System.Text.RegularExpressions;
-using Microsoft.Extensions.Options;
 
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 

@@ -1,6 +1,4 @@
-using System.Collections;
 using System.ComponentModel;
-using System.Diagnostics.CodeAnalysis;
 
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 

@@ -1,7 +1,4 @@
 using System.ComponentModel;
-using System.Diagnostics.CodeAnalysis;
-using System.Security.Cryptography;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 

@@ -1,11 +1,4 @@
-using System.Collections;
-using System.Collections.Concurrent;
-using System.Collections.Immutable;
 using System.ComponentModel;
-using System.Diagnostics.CodeAnalysis;
-using System.Numerics;
-using System.Reflection;
-using System.Text;
 
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 

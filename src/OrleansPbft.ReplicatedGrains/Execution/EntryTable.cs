@@ -1,5 +1,3 @@
-using OrleansPbft.ReplicatedGrains.CompilerServices;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>

@@ -1,5 +1,3 @@
-using System.Buffers.Binary;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>The context of one ordered call with its nested calls, or of one item of scheduled work.</summary>

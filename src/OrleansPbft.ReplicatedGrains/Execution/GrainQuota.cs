@@ -1,5 +1,3 @@
-using System.Text;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Applies the <see cref="StateQuota"/> to what a call writes from now on.</summary>

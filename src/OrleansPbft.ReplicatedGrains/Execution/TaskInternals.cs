@@ -1,4 +1,3 @@
-using System.Reflection;
 using System.Threading.Tasks.Sources;
 
 namespace OrleansPbft.ReplicatedGrains;

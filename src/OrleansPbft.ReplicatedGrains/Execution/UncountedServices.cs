@@ -1,5 +1,3 @@
-using Microsoft.Extensions.DependencyInjection;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>

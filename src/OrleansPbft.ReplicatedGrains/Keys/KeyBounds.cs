@@ -1,8 +1,3 @@
-using System.Buffers;
-using System.Buffers.Text;
-using System.Text;
-using System.Text.Unicode;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>A range of encoded keys, in the order of their UTF-8 bytes.</summary>

@@ -1,6 +1,3 @@
-using System.Text;
-using System.Text.Json;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>One part of a key, as <see cref="ValueRange"/> defines it.</summary>

@@ -1,8 +1,3 @@
-using System.Globalization;
-using System.Numerics;
-using System.Reflection;
-using System.Runtime.CompilerServices;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>An order-preserving encoding for durable collections and indexes. Equal keys have equal encodings.</summary>

@@ -1,5 +1,3 @@
-using OrleansPbft.ReplicatedGrains;
-
 namespace OrleansPbft;
 
 /// <summary>Selects values of an index, or keys of a durable collection. Immutable.</summary>

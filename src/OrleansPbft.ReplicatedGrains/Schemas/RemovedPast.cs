@@ -1,5 +1,3 @@
-using System.Runtime.CompilerServices;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Knows which values upgrades have removed from a class, when, and whose past the members keep readable.</summary>

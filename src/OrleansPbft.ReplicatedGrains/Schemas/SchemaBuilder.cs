@@ -1,7 +1,3 @@
-using System.Reflection;
-using System.Runtime.CompilerServices;
-using Orleans.Streams;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Describes what the current code of a grain class stores. It runs no code of the application.</summary>

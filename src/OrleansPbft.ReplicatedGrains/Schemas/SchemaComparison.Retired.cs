@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 // The part of the comparison that checks a class's retired members and its migrations.

@@ -1,6 +1,3 @@
-using System.Buffers;
-using System.Runtime.CompilerServices;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>The result of a <see cref="SchemaComparison"/> for one row, in the form in which calls need it.</summary>

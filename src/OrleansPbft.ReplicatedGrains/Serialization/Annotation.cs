@@ -1,7 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
-using System.Reflection;
-using System.Runtime.CompilerServices;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>The nullability that a declaration gives a type, and that type's element or type arguments.</summary>

@@ -1,5 +1,3 @@
-using System.Reflection;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Declares types that a feature gives to grains, such as streams. They are needed even where no feature runs.</summary>

@@ -1,5 +1,3 @@
-using System.Runtime.CompilerServices;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Gives the generic classes below a <c>closed</c> class their type arguments.</summary>

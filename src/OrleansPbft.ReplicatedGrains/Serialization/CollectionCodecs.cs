@@ -1,11 +1,4 @@
-using System.Collections.Immutable;
 using System.Collections.ObjectModel;
-using System.Reflection;
-using System.Runtime.CompilerServices;
-using System.Runtime.InteropServices;
-using System.Text.Json;
-using MessagePack;
-using OrleansPbft.ReplicatedGrains.CompilerServices;
 
 namespace OrleansPbft.ReplicatedGrains;
 

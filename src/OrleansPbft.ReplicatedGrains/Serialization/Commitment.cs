@@ -1,12 +1,3 @@
-using System.Buffers.Binary;
-using System.Diagnostics.CodeAnalysis;
-using System.Security.Cryptography;
-using System.Text;
-using System.Text.Json;
-using System.Text.Json.Serialization;
-using OrleansPbft.ReplicatedGrains;
-using OrleansPbft.ReplicatedGrains.CompilerServices;
-
 namespace OrleansPbft;
 
 /// <summary>

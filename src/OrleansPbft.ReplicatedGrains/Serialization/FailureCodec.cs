@@ -1,6 +1,3 @@
-using Orleans.Serialization.Codecs;
-using Orleans.Serialization.Serializers;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Carries a <see cref="PbftException"/> through Orleans. It is here because callers need not have the server's package.</summary>

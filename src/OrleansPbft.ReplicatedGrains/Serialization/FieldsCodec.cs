@@ -1,6 +1,3 @@
-using System.Runtime.CompilerServices;
-using MessagePack;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>

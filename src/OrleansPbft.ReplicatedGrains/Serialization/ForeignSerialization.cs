@@ -1,6 +1,4 @@
-using System.Reflection;
 using System.Runtime.Serialization;
-using System.Text.Json.Serialization;
 
 namespace OrleansPbft.ReplicatedGrains;
 

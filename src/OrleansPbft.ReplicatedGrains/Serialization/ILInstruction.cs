@@ -1,6 +1,3 @@
-using System.Buffers.Binary;
-using System.Reflection.Emit;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>One instruction of a compiled method.</summary>

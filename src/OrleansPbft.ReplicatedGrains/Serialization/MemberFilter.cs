@@ -1,5 +1,3 @@
-using System.Runtime.CompilerServices;
-using System.Text;
 using System.Text.Json.Nodes;
 
 namespace OrleansPbft.ReplicatedGrains;

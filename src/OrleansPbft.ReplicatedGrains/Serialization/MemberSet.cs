@@ -1,6 +1,3 @@
-using System.Text;
-using MessagePack;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>The stored fields of a type, with their keys.</summary>

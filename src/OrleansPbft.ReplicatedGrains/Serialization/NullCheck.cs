@@ -1,8 +1,3 @@
-using System.Collections;
-using System.Collections.Concurrent;
-using System.Reflection;
-using System.Runtime.CompilerServices;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Finds a null in a part of a value whose declaration allows none. Thread-safe.</summary>

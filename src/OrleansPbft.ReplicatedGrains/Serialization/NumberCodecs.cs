@@ -1,11 +1,3 @@
-using System.Buffers.Text;
-using System.Globalization;
-using System.Numerics;
-using System.Runtime.CompilerServices;
-using System.Text;
-using System.Text.Json;
-using MessagePack;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>A number. The stored form does not record its type, so an upgrade can change that type.</summary>

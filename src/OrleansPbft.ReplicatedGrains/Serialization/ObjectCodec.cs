@@ -1,8 +1,3 @@
-using System.Reflection;
-using System.Runtime.CompilerServices;
-using System.Text.Json.Serialization;
-using MessagePack;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>An <see cref="ObjectCodec{T}"/>, as the codec of a base type sees it.</summary>

@@ -1,8 +1,3 @@
-using System.Text.Json;
-using System.Text.Json.Serialization;
-using OrleansPbft.ReplicatedGrains;
-using OrleansPbft.ReplicatedGrains.CompilerServices;
-
 namespace OrleansPbft;
 
 /// <summary>

@@ -1,5 +1,3 @@
-using MessagePack;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 internal interface ISealedCodec

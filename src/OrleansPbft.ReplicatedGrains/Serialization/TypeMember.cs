@@ -1,8 +1,3 @@
-using System.Globalization;
-using System.Reflection;
-using System.Text.Json;
-using System.Text.Json.Serialization;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>An instance field. A backing field has the attributes of its property.</summary>

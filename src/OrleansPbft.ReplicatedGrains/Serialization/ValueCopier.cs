@@ -1,5 +1,3 @@
-using System.Runtime.CompilerServices;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>The limits while one value is copied from object to object.</summary>

@@ -1,8 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
-using System.Globalization;
-using System.Runtime.CompilerServices;
-using System.Text;
-using MessagePack;
 using SerializerFoundation.CodeAnalysis;
 
 namespace OrleansPbft.ReplicatedGrains;

@@ -1,7 +1,3 @@
-using System.Runtime.CompilerServices;
-using MessagePack;
-using OrleansPbft.ReplicatedGrains.CompilerServices;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>

@@ -1,6 +1,3 @@
-using System.Runtime.InteropServices;
-using System.Text.Json;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 internal interface IGrainReferenceFactory

@@ -1,6 +1,3 @@
-using System.Text.Json;
-using OrleansPbft.ReplicatedGrains.CompilerServices;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Writes whole values, and charges the current call for them.</summary>

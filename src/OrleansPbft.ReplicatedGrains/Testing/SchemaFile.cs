@@ -1,5 +1,3 @@
-using OrleansPbft.ReplicatedGrains;
-
 namespace OrleansPbft.Testing;
 
 /// <summary>The schemas of all grains in one text, which an application keeps with its code.</summary>

@@ -1,8 +1,3 @@
-using System.Text;
-using System.Text.Json;
-using System.Text.Unicode;
-using MessagePack;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>

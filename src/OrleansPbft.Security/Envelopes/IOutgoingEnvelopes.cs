@@ -1,5 +1,3 @@
-using System.Diagnostics;
-
 namespace OrleansPbft.Security;
 
 /// <summary>Authenticates and sends the messages of a correct replica. One caller at a time.</summary>

@@ -1,6 +1,3 @@
-using System.Diagnostics;
-using System.Runtime.InteropServices;
-
 namespace OrleansPbft.Security;
 
 /// <summary>Authenticates everything that a correct replica sends. One caller at a time.</summary>

@@ -1,7 +1,3 @@
-using System.Runtime.InteropServices;
-using System.Text;
-using Microsoft.Win32.SafeHandles;
-
 namespace OrleansPbft.Security;
 
 /// <summary>A lock on a file. The operating system releases it when its process ends, for whatever reason.</summary>

@@ -1,6 +1,3 @@
-using System.Runtime.InteropServices;
-using Microsoft.Win32.SafeHandles;
-
 namespace OrleansPbft.Security;
 
 /// <summary>Flushes files and directories to the disk, and reports every failure.</summary>

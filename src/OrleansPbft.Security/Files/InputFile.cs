@@ -1,6 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
-using System.Text;
-
 namespace OrleansPbft.Security;
 
 /// <summary>Reads files and streams. It is the only way from their bytes to text, which the build enforces.</summary>

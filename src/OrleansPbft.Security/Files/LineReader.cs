@@ -1,5 +1,3 @@
-using System.Text;
-
 namespace OrleansPbft.Security;
 
 /// <summary>Reads a text of any length line by line, with a limit for each line.</summary>

@@ -1,7 +1,3 @@
-using System.Runtime.InteropServices;
-using System.Security.Cryptography;
-using Microsoft.Win32.SafeHandles;
-
 namespace OrleansPbft.Security;
 
 /// <summary>Reads a private key or a token, unless other users can read or change its file.</summary>

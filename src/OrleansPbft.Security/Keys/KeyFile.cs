@@ -1,7 +1,3 @@
-using System.Security.Cryptography;
-using System.Text;
-using OrleansPbft.Security;
-
 namespace OrleansPbft;
 
 /// <summary>Private keys as PEM files that only their owner can read.</summary>

@@ -1,7 +1,3 @@
-using System.Security.Cryptography;
-using System.Security.Cryptography.X509Certificates;
-using OrleansPbft.Security;
-
 namespace OrleansPbft;
 
 /// <summary>A P-256 key pair, the identity of a replica or a client. Thread-safe.

@@ -1,8 +1,5 @@
 using System.Buffers;
-using System.Diagnostics.CodeAnalysis;
 using System.Runtime.Intrinsics;
-using System.Security.Cryptography;
-using OrleansPbft.Security;
 
 namespace OrleansPbft;
 

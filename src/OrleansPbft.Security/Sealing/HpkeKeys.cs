@@ -1,5 +1,3 @@
-using System.Security.Cryptography;
-
 #pragma warning disable SYSLIB5009 // Hpke is experimental, so no other file uses it
 
 namespace OrleansPbft.Security;

@@ -1,5 +1,3 @@
-using System.Security.Cryptography;
-
 namespace OrleansPbft.Security;
 
 /// <summary>The MAC key for the messages in one direction between two parties. Thread-safe.</summary>

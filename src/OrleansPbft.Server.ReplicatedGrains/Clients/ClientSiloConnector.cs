@@ -1,5 +1,4 @@
 using System.Threading.Channels;
-using OrleansPbft.Client;
 
 namespace OrleansPbft.Server;
 

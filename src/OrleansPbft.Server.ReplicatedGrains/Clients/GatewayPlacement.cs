@@ -1,6 +1,4 @@
-using Orleans.Metadata;
 using Orleans.Runtime.Placement;
-using OrleansPbft.Client;
 
 namespace OrleansPbft.Server;
 

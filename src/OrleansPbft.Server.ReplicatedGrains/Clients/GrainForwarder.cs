@@ -1,7 +1,4 @@
 using System.Reflection;
-using Orleans.Metadata;
-using OrleansPbft.Client;
-using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
 

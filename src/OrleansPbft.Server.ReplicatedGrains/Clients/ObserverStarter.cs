@@ -1,6 +1,3 @@
-using OrleansPbft.Client;
-using OrleansPbft.ReplicatedGrains;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

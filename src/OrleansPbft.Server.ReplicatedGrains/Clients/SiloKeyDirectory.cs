@@ -1,6 +1,4 @@
 using System.Runtime.CompilerServices;
-using Orleans.Metadata;
-using OrleansPbft.Client;
 
 namespace OrleansPbft.Server;
 

@@ -1,7 +1,3 @@
-using OrleansPbft.Client;
-using OrleansPbft.ReplicatedGrains;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

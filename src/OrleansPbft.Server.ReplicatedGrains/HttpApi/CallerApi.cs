@@ -1,8 +1,3 @@
-using System.Text.Json;
-using Microsoft.AspNetCore.Http.HttpResults;
-using OrleansPbft.Client;
-using OrleansPbft.ReplicatedGrains;
-
 namespace OrleansPbft.Server;
 
 /// <summary>The identity that grains see as the caller of an HTTP request.</summary>

@@ -1,5 +1,3 @@
-using OrleansPbft.Services;
-
 namespace OrleansPbft.Server;
 
 /// <summary>A domain with its role authority.</summary>

@@ -1,8 +1,3 @@
-using System.Text.Json;
-using System.Text.Json.Nodes;
-using OrleansPbft.Client;
-using OrleansPbft.ReplicatedGrains;
-
 namespace OrleansPbft.Server;
 
 /// <summary>Makes up a value that shows the JSON form of a type. No code of the application runs.</summary>

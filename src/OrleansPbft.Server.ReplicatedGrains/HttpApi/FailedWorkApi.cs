@@ -1,10 +1,3 @@
-using System.Text.Json;
-using Microsoft.AspNetCore.Http.HttpResults;
-using OrleansPbft.Admin;
-using OrleansPbft.Client;
-using OrleansPbft.ReplicatedGrains;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.Server;
 
 /// <summary><c>/v1/failed-work</c>: lets a silo's operator list failed and retried work, and decide on it for the silo's member.</summary>

@@ -1,12 +1,7 @@
 using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Text;
-using System.Text.Json;
 using Microsoft.AspNetCore.Http.Metadata;
-using Microsoft.AspNetCore.Mvc;
-using OrleansPbft.AspNetCore;
-using OrleansPbft.Client;
-using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
 

@@ -1,6 +1,3 @@
-using System.ComponentModel;
-using OrleansPbft.Client;
-
 namespace OrleansPbft.Server;
 
 /// <summary>Selects the entry of a grain's history that a proof shows.</summary>

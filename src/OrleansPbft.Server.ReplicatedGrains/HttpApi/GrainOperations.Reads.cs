@@ -1,7 +1,3 @@
-using Microsoft.AspNetCore.Mvc;
-using Microsoft.OpenApi;
-using OrleansPbft.Client;
-using OrleansPbft.ReplicatedGrains;
 using static OrleansPbft.Server.ApiSchemas;
 
 namespace OrleansPbft.Server;

@@ -1,11 +1,5 @@
 using System.Reflection;
-using System.Text.Json;
-using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
-using Microsoft.OpenApi;
-using OrleansPbft.AspNetCore;
-using OrleansPbft.Client;
-using OrleansPbft.ReplicatedGrains;
 using static OrleansPbft.Server.ApiSchemas;
 
 namespace OrleansPbft.Server;

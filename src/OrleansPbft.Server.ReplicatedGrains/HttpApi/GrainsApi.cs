@@ -1,12 +1,6 @@
-using System.ComponentModel;
 using System.Net.ServerSentEvents;
 using System.Runtime.CompilerServices;
-using System.Text.Json;
 using Microsoft.Net.Http.Headers;
-using OrleansPbft.AspNetCore;
-using OrleansPbft.Client;
-using OrleansPbft.ReplicatedGrains;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 

@@ -1,7 +1,4 @@
-using System.Text.Json.Nodes;
 using Microsoft.AspNetCore.OpenApi;
-using Microsoft.OpenApi;
-using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
 

@@ -1,6 +1,3 @@
-using System.ComponentModel;
-using OrleansPbft.Client;
-
 namespace OrleansPbft.Server;
 
 /// <summary><c>/v1/grains/{grain}/indexes</c>: finds grains by their indexed values.</summary>

@@ -1,6 +1,3 @@
-using Microsoft.AspNetCore.Http.HttpResults;
-using OrleansPbft.Admin;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

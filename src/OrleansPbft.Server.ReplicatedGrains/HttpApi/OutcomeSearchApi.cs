@@ -1,9 +1,3 @@
-using System.ComponentModel;
-using System.Text.Json;
-using Microsoft.AspNetCore.Http.HttpResults;
-using OrleansPbft.Client;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.Server;
 
 /// <summary>The recorded outcome of one caller's call.</summary>

@@ -1,7 +1,3 @@
-using System.ComponentModel;
-using Microsoft.AspNetCore.Mvc;
-using OrleansPbft.Client;
-
 namespace OrleansPbft.Server;
 
 /// <summary>A <see cref="RangeQuery"/> in the query string of a URL.</summary>

@@ -1,8 +1,3 @@
-using System.ComponentModel;
-using System.Text.Json;
-using OrleansPbft.Client;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.Server;
 
 /// <summary>The routes that show the states of grains: one, a page of all, or a page from an index.</summary>

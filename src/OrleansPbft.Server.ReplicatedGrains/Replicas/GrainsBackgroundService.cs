@@ -1,7 +1,3 @@
-using OrleansPbft.Client;
-using OrleansPbft.Core;
-using OrleansPbft.ReplicatedGrains;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

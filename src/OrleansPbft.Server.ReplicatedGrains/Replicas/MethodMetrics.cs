@@ -1,6 +1,4 @@
 using System.Diagnostics.Metrics;
-using OrleansPbft.Client;
-using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
 

@@ -1,12 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics.CodeAnalysis;
-using System.Text.Json;
-using OrleansPbft.Admin;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
 using OrleansPbft.Node;
-using OrleansPbft.ReplicatedGrains;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 

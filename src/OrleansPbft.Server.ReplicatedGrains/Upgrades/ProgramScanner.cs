@@ -2,7 +2,6 @@ using System.Reflection;
 using System.Security.Cryptography;
 using System.Text;
 using Microsoft.Extensions.Options;
-using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
 

@@ -1,6 +1,3 @@
-using System.Diagnostics;
-using System.Threading.Channels;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

@@ -1,8 +1,4 @@
-using System.Collections.Immutable;
 using BitFaster.Caching;
-using BitFaster.Caching.Lru;
-using Orleans.Concurrency;
-using OrleansPbft.Gateway;
 
 namespace OrleansPbft.Server;
 

@@ -1,6 +1,3 @@
-using System.Threading.Channels;
-using Microsoft.Extensions.Options;
-
 namespace OrleansPbft.Server;
 
 /// <summary>Connects the clients of a silo with the replica grains of its own Orleans cluster.</summary>

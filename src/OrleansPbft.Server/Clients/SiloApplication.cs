@@ -1,7 +1,3 @@
-using System.Reflection;
-using Orleans.Metadata;
-using OrleansPbft.Gateway;
-
 namespace OrleansPbft.Server;
 
 /// <summary>Marks this silo as part of an application whose silos all sign their calls with one key.</summary>

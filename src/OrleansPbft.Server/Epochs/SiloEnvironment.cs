@@ -1,6 +1,3 @@
-using Microsoft.Extensions.Options;
-using OrleansPbft.Storage;
-
 namespace OrleansPbft.Server;
 
 /// <summary>Gives a <see cref="PbftNode"/> the disk, the network and the application of its silo.</summary>

@@ -1,7 +1,3 @@
-using System.Collections.Concurrent;
-using System.Threading.Channels;
-using Microsoft.Extensions.Options;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

@@ -1,7 +1,3 @@
-using System.Threading.Channels;
-using Orleans.Concurrency;
-using OrleansPbft.Gateway;
-
 namespace OrleansPbft.Server;
 
 /// <summary>Sends requests to the replica grains, and collects their replies.</summary>

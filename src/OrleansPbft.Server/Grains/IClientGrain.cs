@@ -1,7 +1,3 @@
-using System.Collections.Immutable;
-using System.Diagnostics;
-using Orleans.Concurrency;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

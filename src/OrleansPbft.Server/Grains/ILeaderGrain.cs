@@ -1,6 +1,3 @@
-using System.Diagnostics;
-using Orleans.Concurrency;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

@@ -1,6 +1,3 @@
-using System.Collections.Immutable;
-using Orleans.Concurrency;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

@@ -1,7 +1,3 @@
-using Orleans.Concurrency;
-using Orleans.Placement;
-using OrleansPbft.Gateway;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

@@ -1,8 +1,3 @@
-using System.Collections.Immutable;
-using Orleans.Concurrency;
-using Orleans.Placement;
-using OrleansPbft.Gateway;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

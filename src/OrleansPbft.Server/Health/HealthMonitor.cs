@@ -1,5 +1,3 @@
-using Microsoft.Extensions.Diagnostics.HealthChecks;
-
 namespace OrleansPbft.Server;
 
 /// <summary>Answers this silo's health probes, and warns the operator of problems before the probes fail.</summary>

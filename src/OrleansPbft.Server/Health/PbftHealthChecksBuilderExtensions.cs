@@ -1,6 +1,3 @@
-using Microsoft.Extensions.Diagnostics.HealthChecks;
-using OrleansPbft.Server;
-
 namespace Microsoft.Extensions.DependencyInjection;
 
 /// <summary>Adds the health of a silo's replicas to the application's own health checks.</summary>

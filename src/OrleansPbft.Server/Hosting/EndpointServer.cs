@@ -1,5 +1,3 @@
-using Microsoft.Extensions.Options;
-
 namespace OrleansPbft.Server;
 
 /// <summary>The addresses that <c>AddPbftEndpoints</c> was given.</summary>

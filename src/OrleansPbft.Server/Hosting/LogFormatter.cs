@@ -1,6 +1,4 @@
 using Microsoft.Extensions.Logging.Abstractions;
-using Microsoft.Extensions.Logging.Console;
-using OrleansPbft.Gateway;
 
 namespace OrleansPbft.Server;
 

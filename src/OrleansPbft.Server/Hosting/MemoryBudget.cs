@@ -1,5 +1,3 @@
-using OrleansPbft.Storage;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

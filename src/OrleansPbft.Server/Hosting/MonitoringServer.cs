@@ -1,8 +1,4 @@
-using Microsoft.AspNetCore.Connections;
-using Microsoft.Extensions.Diagnostics.HealthChecks;
-using Microsoft.Extensions.Options;
 using OpenTelemetry.Metrics;
-using OrleansPbft.AspNetCore;
 
 namespace OrleansPbft.Server;
 

@@ -1,5 +1,3 @@
-using OrleansPbft.Server;
-
 namespace OrleansPbft;
 
 /// <summary>

@@ -1,10 +1,4 @@
-using System.Net;
-using Microsoft.Extensions.DependencyInjection.Extensions;
-using Microsoft.Extensions.Options;
-using Orleans.Configuration;
 using OrleansPbft;
-using OrleansPbft.Gateway;
-using OrleansPbft.Server;
 
 namespace Orleans.Hosting;
 

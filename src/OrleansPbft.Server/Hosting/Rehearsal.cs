@@ -1,7 +1,4 @@
-using Microsoft.Extensions.Logging.Console;
-using Microsoft.Extensions.Options;
 using Orleans.Serialization.Configuration;
-using OrleansPbft.Storage;
 
 namespace OrleansPbft.Server;
 

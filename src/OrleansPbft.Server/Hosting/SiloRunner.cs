@@ -1,10 +1,4 @@
-using System.Text.Json;
-using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Configuration.Memory;
-using Microsoft.Extensions.Logging.Console;
-using Microsoft.Extensions.Options;
-using Orleans.Configuration;
-using OrleansPbft.Gateway;
 
 namespace OrleansPbft.Server;
 

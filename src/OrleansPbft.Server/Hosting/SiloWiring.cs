@@ -1,14 +1,6 @@
-using System.Security.Cryptography.X509Certificates;
-using Microsoft.AspNetCore.Connections;
-using Microsoft.Extensions.DependencyInjection.Extensions;
-using Microsoft.Extensions.Logging.Console;
-using Microsoft.Extensions.Options;
-using Orleans.Configuration;
 using Orleans.Connections.Security;
-using Orleans.Metadata;
 using Orleans.Runtime.GrainDirectory;
 using Orleans.Serialization;
-using OrleansPbft.Gateway;
 
 namespace OrleansPbft.Server;
 

@@ -1,5 +1,3 @@
-using OrleansPbft.Gateway;
-
 namespace OrleansPbft.Server;
 
 /// <summary>The text that a silo prints when it is ready, with its cluster and all its addresses.</summary>

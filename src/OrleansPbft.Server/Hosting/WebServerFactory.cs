@@ -1,5 +1,3 @@
-using OrleansPbft.Gateway;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

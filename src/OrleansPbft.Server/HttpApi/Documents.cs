@@ -1,7 +1,3 @@
-using System.Text.Json;
-using System.Text.Json.Serialization;
-using OrleansPbft.Admin;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

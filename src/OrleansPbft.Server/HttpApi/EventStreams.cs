@@ -1,10 +1,6 @@
 using System.Buffers;
-using System.Globalization;
 using System.Net.ServerSentEvents;
-using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
-using OrleansPbft.Admin;
-using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 

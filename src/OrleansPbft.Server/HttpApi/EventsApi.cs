@@ -1,7 +1,3 @@
-using System.Globalization;
-using OrleansPbft.Admin;
-using OrleansPbft.Node;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

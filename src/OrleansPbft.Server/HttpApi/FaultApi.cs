@@ -1,6 +1,3 @@
-using OrleansPbft.Admin;
-using OrleansPbft.Node;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

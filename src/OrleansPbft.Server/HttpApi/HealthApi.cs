@@ -1,6 +1,3 @@
-using System.Text.Json;
-using Microsoft.Extensions.Diagnostics.HealthChecks;
-
 namespace OrleansPbft.Server;
 
 /// <summary><c>/health/live</c> and <c>/health/ready</c>: 200 or 503, with <c>{"status", "detail"}</c>.</summary>

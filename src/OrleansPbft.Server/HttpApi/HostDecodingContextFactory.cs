@@ -1,5 +1,3 @@
-using Microsoft.AspNetCore.Http.Features;
-
 namespace OrleansPbft.Server;
 
 /// <summary>Gives a request whose host name cannot be decoded, such as <c>xn--</c>, a name that no silo has.</summary>

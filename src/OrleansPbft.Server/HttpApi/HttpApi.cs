@@ -1,11 +1,6 @@
-using System.Text.Json.Serialization;
-using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Http.Metadata;
 using Microsoft.AspNetCore.OpenApi;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
-using Microsoft.OpenApi;
-using OrleansPbft.Admin;
-using OrleansPbft.AspNetCore;
 
 namespace OrleansPbft.Server;
 

@@ -1,9 +1,3 @@
-using System.Diagnostics;
-using OrleansPbft.Client;
-using OrleansPbft.Core;
-using OrleansPbft.Node;
-using OrleansPbft.Security;
-
 namespace OrleansPbft.Server;
 
 /// <summary>Applies the caller's trace context to each HTTP request, and limits untrusted callers' traces.</summary>

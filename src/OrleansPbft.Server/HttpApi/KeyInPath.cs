@@ -1,6 +1,3 @@
-using Microsoft.AspNetCore.Http.Features;
-using OrleansPbft.AspNetCore;
-
 namespace OrleansPbft.Server;
 
 /// <summary>Reads a key of the key-value store from the raw, undecoded path of an HTTP request.</summary>

@@ -1,8 +1,4 @@
-using System.ComponentModel;
-using System.Text;
-using System.Text.Json;
 using System.Text.Unicode;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 

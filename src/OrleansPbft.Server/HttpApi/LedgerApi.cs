@@ -1,8 +1,3 @@
-using System.ComponentModel;
-using Microsoft.AspNetCore.Http.HttpResults;
-using OrleansPbft.Admin;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

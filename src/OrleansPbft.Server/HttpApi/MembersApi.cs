@@ -1,8 +1,3 @@
-using Microsoft.AspNetCore.Http.HttpResults;
-using OrleansPbft.Client;
-using OrleansPbft.Security;
-using OrleansPbft.Services;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

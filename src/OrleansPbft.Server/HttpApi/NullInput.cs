@@ -1,6 +1,3 @@
-using System.Text.Json;
-using Microsoft.AspNetCore.Http.Features;
-
 namespace OrleansPbft.Server;
 
 /// <summary>Refuses a null where an input is optional, so that it cannot pass for an input that was left out.</summary>

@@ -1,6 +1,4 @@
-using System.Globalization;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
 

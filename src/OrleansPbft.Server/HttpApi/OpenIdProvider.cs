@@ -1,11 +1,8 @@
 using System.Security.Claims;
-using System.Text;
 using System.Text.Encodings.Web;
 using BitFaster.Caching;
-using BitFaster.Caching.Lru;
 using Microsoft.AspNetCore.Authentication.JwtBearer;
 using Microsoft.Extensions.Logging.Abstractions;
-using Microsoft.Extensions.Options;
 using Microsoft.IdentityModel.Protocols;
 using Microsoft.IdentityModel.Protocols.OpenIdConnect;
 using Microsoft.IdentityModel.Tokens;

@@ -1,7 +1,4 @@
-using System.Net;
 using Microsoft.AspNetCore.Http.Extensions;
-using OrleansPbft.Gateway;
-using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 

@@ -1,5 +1,3 @@
-using OrleansPbft.AspNetCore;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

@@ -1,7 +1,3 @@
-using Microsoft.Extensions.Options;
-using OrleansPbft.Admin;
-using OrleansPbft.Node;
-
 namespace OrleansPbft.Server;
 
 /// <summary>Injects faults into the replicas that this silo can call, and reports their current faults.</summary>

@@ -1,7 +1,5 @@
 using Microsoft.AspNetCore.Authorization;
 using Microsoft.AspNetCore.OpenApi;
-using Microsoft.OpenApi;
-using OrleansPbft.AspNetCore;
 
 namespace OrleansPbft.Server;
 

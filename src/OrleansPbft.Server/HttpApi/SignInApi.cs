@@ -1,5 +1,3 @@
-using OrleansPbft.Admin;
-
 namespace OrleansPbft.Server;
 
 /// <summary><c>/v1/dashboard</c> makes the links that sign in to the dashboard, and redeems their codes.</summary>

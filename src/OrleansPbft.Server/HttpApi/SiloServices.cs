@@ -1,6 +1,3 @@
-using Microsoft.Extensions.Options;
-using OrleansPbft.Node;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

@@ -1,6 +1,3 @@
-using System.Security.Cryptography;
-using OrleansPbft.Security;
-
 namespace OrleansPbft.Server;
 
 /// <summary>Applies changes of the file with the operators' tokens, unless a setting overrides that file.</summary>

@@ -1,6 +1,3 @@
-using OrleansPbft.Admin;
-using OrleansPbft.Node;
-
 namespace OrleansPbft.Server;
 
 /// <summary><c>/v1/traces</c>: message sequence diagrams of what the replicas of this silo did lately.</summary>

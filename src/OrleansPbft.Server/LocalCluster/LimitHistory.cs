@@ -1,6 +1,3 @@
-using System.Globalization;
-using OrleansPbft.Storage;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

@@ -1,7 +1,3 @@
-using System.Collections.Immutable;
-using System.Security.Cryptography;
-using OrleansPbft.Storage;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

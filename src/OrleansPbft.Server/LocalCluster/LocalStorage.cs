@@ -1,6 +1,3 @@
-using Microsoft.Extensions.Options;
-using OrleansPbft.Storage;
-
 namespace OrleansPbft.Server;
 
 /// <summary>Decides where a local cluster keeps its data. Memory is never a default.</summary>

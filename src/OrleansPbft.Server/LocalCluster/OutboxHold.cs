@@ -1,6 +1,3 @@
-using Microsoft.Extensions.Options;
-using OrleansPbft.Storage;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

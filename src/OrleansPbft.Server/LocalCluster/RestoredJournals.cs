@@ -1,5 +1,3 @@
-using OrleansPbft.Storage;
-
 namespace OrleansPbft.Server;
 
 /// <summary>Turns the state that a <see cref="LocalRestore"/> has saved into the journals of a local cluster.</summary>

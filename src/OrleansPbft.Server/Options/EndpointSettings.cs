@@ -1,6 +1,3 @@
-using System.Globalization;
-using OrleansPbft.Gateway;
-
 namespace OrleansPbft.Server;
 
 /// <summary>The section <c>Pbft:Links</c>.</summary>

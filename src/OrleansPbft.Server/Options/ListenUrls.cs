@@ -1,5 +1,3 @@
-using System.Net;
-
 namespace OrleansPbft.Server;
 
 /// <summary>Reads a setting that says where a web server listens.</summary>

@@ -1,7 +1,4 @@
-using Microsoft.AspNetCore.Connections;
-using Orleans.Configuration;
 using Orleans.Connections.Security;
-using OrleansPbft.Gateway;
 
 namespace OrleansPbft.Server;
 

@@ -1,6 +1,3 @@
-using Microsoft.Extensions.Options;
-using Orleans.Configuration;
-
 namespace OrleansPbft.Server;
 
 /// <summary>Notices when Orleans' membership table cannot be read, or has lost data.</summary>

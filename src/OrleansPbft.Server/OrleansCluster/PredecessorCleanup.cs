@@ -1,7 +1,3 @@
-using System.Net.Sockets;
-using Microsoft.Extensions.Options;
-using Orleans.Configuration;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

@@ -1,7 +1,3 @@
-using System.Net;
-using System.Net.Sockets;
-using Microsoft.AspNetCore.Connections;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

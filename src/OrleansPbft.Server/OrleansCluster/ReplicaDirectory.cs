@@ -1,7 +1,5 @@
 using Orleans.GrainDirectory;
-using Orleans.Metadata;
 using Orleans.Runtime.GrainDirectory;
-using OrleansPbft.Gateway;
 
 namespace OrleansPbft.Server;
 

@@ -1,6 +1,3 @@
-using System.Collections.Immutable;
-using Orleans.Metadata;
-
 namespace OrleansPbft.Server;
 
 /// <summary>A silo that was started with a member's folder.</summary>

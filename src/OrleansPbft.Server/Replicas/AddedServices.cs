@@ -1,5 +1,3 @@
-using Microsoft.Extensions.Options;
-
 namespace OrleansPbft.Server;
 
 /// <summary>A service that this silo's replicas can run.</summary>

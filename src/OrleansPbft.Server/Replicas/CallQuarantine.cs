@@ -1,6 +1,3 @@
-using System.Collections.Immutable;
-using System.Text.Json;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

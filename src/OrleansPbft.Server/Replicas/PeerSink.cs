@@ -1,5 +1,3 @@
-using System.Diagnostics;
-
 namespace OrleansPbft.Server;
 
 /// <summary>Sends the envelopes of one replica to its peers and clients.</summary>

@@ -1,6 +1,3 @@
-using Microsoft.Extensions.Options;
-using OrleansPbft.Storage;
-
 namespace OrleansPbft.Server;
 
 /// <summary>Makes replicas with the clock, the network, the settings and the telemetry of this silo.</summary>

@@ -1,5 +1,3 @@
-using System.Diagnostics;
-
 namespace OrleansPbft.Server;
 
 /// <summary>The thread on which one replica runs the application's code, and its watchdog.</summary>

@@ -1,5 +1,3 @@
-using BitFaster.Caching.Lru;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

@@ -1,7 +1,3 @@
-using System.Net;
-using System.Security.Cryptography;
-using System.Text;
-
 namespace OrleansPbft.Server;
 
 /// <summary>Identifies the caller of an HTTP request. Endpoints base their access decisions on this class.</summary>

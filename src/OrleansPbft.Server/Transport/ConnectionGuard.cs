@@ -1,7 +1,3 @@
-using System.Net;
-using Microsoft.AspNetCore.Connections;
-using Microsoft.Extensions.Options;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

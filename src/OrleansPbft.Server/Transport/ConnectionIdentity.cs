@@ -1,7 +1,3 @@
-using System.Net;
-using Microsoft.AspNetCore.Connections;
-using Microsoft.AspNetCore.Http.Features;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

@@ -1,6 +1,3 @@
-using System.Security.Authentication;
-using System.Security.Cryptography;
-using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 
 namespace OrleansPbft.Server;

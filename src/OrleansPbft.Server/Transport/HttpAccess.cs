@@ -1,5 +1,3 @@
-using OrleansPbft.Gateway;
-
 namespace OrleansPbft.Server;
 
 /// <summary>How a silo recognises its operators, its application and its clients.</summary>

@@ -1,5 +1,3 @@
-using System.Security.Cryptography;
-
 namespace OrleansPbft.Server;
 
 /// <summary>One line of <c>Pbft:Http:Token</c>: a token, after the name that the log gives its holder.</summary>

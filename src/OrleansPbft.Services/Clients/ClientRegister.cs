@@ -1,7 +1,4 @@
-using System.Buffers;
 using System.Collections.Concurrent;
-using System.Text;
-using System.Text.Json.Serialization;
 
 namespace OrleansPbft.Services;
 

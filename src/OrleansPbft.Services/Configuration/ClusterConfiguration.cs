@@ -1,5 +1,3 @@
-using System.Collections.Immutable;
-using System.Globalization;
 using static OrleansPbft.Services.ConfigurationRules;
 
 namespace OrleansPbft.Services;

@@ -1,9 +1,4 @@
 using System.Collections;
-using System.Collections.Immutable;
-using System.Security.Cryptography;
-using System.Text;
-using System.Text.Json;
-using System.Text.Json.Serialization;
 
 namespace OrleansPbft.Services;
 

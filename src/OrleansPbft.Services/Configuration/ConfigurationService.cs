@@ -1,7 +1,3 @@
-using System.Buffers;
-using System.Text;
-using System.Text.Json;
-
 namespace OrleansPbft.Services;
 
 /// <summary>The cluster's configuration and the proposals to change it, as a replicated service.</summary>

@@ -1,6 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
-using OrleansPbft.Services;
-
 namespace OrleansPbft;
 
 /// <summary>

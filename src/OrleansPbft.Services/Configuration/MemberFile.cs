@@ -1,5 +1,3 @@
-using System.Text.Json;
-
 namespace OrleansPbft.Services;
 
 /// <summary>The public file with which an organisation founds or joins a cluster.</summary>

@@ -1,6 +1,3 @@
-using System.Text;
-using System.Text.Json;
-
 namespace OrleansPbft.Services;
 
 /// <summary>The file that names the program that a silo's operator has checked and installed for an upgrade.</summary>

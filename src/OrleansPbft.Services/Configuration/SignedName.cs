@@ -1,5 +1,3 @@
-using System.Buffers;
-
 namespace OrleansPbft.Services;
 
 /// <summary>A key's signature of a statement about a name, as one line that people can pass on.</summary>

@@ -1,7 +1,3 @@
-using System.Buffers.Binary;
-using System.Text;
-using OrleansPbft.Services;
-
 namespace OrleansPbft;
 
 /// <summary>Encodes the operations of the key-value store.</summary>

@@ -1,9 +1,3 @@
-using System.Buffers;
-using System.Buffers.Binary;
-using System.Collections.Immutable;
-using System.Text;
-using OrleansPbft.Services;
-
 namespace OrleansPbft;
 
 /// <summary>What happened to an operation of the key-value store.</summary>

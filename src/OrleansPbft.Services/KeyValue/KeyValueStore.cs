@@ -1,7 +1,3 @@
-using System.Buffers;
-using System.Globalization;
-using System.Text.Unicode;
-
 namespace OrleansPbft.Services;
 
 /// <summary>A replicated map from text keys to byte values, with versions, conditions, counters and ranges.</summary>

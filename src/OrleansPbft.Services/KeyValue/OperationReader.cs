@@ -1,5 +1,3 @@
-using System.Buffers.Binary;
-
 namespace OrleansPbft.Services;
 
 /// <summary>Reads an operation or a result field by field, never past its end.</summary>

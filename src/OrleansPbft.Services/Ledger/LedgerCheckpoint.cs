@@ -1,9 +1,5 @@
-using System.Collections.Immutable;
 using System.Formats.Asn1;
-using System.Globalization;
 using System.Numerics;
-using System.Security.Cryptography;
-using System.Text;
 
 namespace OrleansPbft.Services;
 

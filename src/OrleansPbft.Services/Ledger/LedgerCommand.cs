@@ -1,7 +1,3 @@
-using System.Globalization;
-using System.Text.Json;
-using System.Text.Json.Serialization;
-
 namespace OrleansPbft.Services;
 
 /// <summary>An operation of the <see cref="LedgerService"/>, as JSON (docs/reference/ledger-format.md).</summary>

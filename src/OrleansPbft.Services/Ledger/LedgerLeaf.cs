@@ -1,5 +1,3 @@
-using System.Text;
-
 namespace OrleansPbft.Services;
 
 /// <summary>The leaf of the ledger's Merkle tree for one operation (docs/reference/ledger-format.md).</summary>

@@ -1,5 +1,3 @@
-using System.Text.Json.Serialization;
-
 namespace OrleansPbft.Storage;
 
 /// <summary>The metadata at the start of a backup file, which precedes the chunks of the state.</summary>

@@ -1,6 +1,3 @@
-using System.Globalization;
-using System.Text;
-
 namespace OrleansPbft.Storage;
 
 /// <summary>What a cluster's state does not tell, and a local cluster needs to go on from that state.</summary>

@@ -1,5 +1,3 @@
-using System.Runtime.InteropServices;
-
 namespace OrleansPbft.Storage;
 
 /// <summary>Recognizes this operating system's errors for a full disk and for damaged data.</summary>

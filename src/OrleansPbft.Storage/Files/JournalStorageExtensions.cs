@@ -1,5 +1,3 @@
-using System.Text;
-
 namespace OrleansPbft.Storage;
 
 /// <summary>Reads and writes files in one piece.</summary>

@@ -1,5 +1,3 @@
-using System.Runtime.InteropServices;
-
 namespace OrleansPbft.Storage;
 
 /// <summary>Runs the hashing and storing of a checkpoint on threads that yield the processor to calls.</summary>

@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using static OrleansPbft.Storage.RocksNative;
 
 namespace OrleansPbft.Storage;

@@ -1,5 +1,3 @@
-using Mono.Cecil.Rocks;
-
 namespace OrleansPbft.Weaver;
 
 /// <summary>Finds the code that changes a field, or an object that the field holds.</summary>

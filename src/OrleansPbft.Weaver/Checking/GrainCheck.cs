@@ -1,5 +1,3 @@
-using Mono.Cecil.Rocks;
-
 namespace OrleansPbft.Weaver;
 
 /// <summary>

@@ -1,6 +1,3 @@
-using System.Buffers;
-using System.Buffers.Binary;
-
 namespace OrleansPbft.Core;
 
 /// <summary>Builds the <see cref="OperationResults"/> of one request or read at a time, in a reused buffer.</summary>

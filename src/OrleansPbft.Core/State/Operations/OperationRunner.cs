@@ -1,6 +1,3 @@
-using System.Buffers.Binary;
-using System.Text;
-
 namespace OrleansPbft.Core;
 
 /// <summary>Runs the built-in services' operations of one request or read at a time. Not thread-safe.</summary>

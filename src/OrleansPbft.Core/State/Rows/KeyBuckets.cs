@@ -1,5 +1,3 @@
-using System.Buffers.Binary;
-
 namespace OrleansPbft.Core;
 
 /// <summary>A set of hash buckets, into which keys fall by their first four bytes.</summary>

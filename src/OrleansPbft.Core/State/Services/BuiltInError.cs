@@ -1,7 +1,3 @@
-using System.Globalization;
-using System.Text;
-using OrleansPbft.Core;
-
 namespace OrleansPbft;
 
 /// <summary>

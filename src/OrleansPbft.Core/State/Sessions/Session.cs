@@ -1,6 +1,3 @@
-using System.Buffers.Binary;
-using System.Diagnostics.CodeAnalysis;
-
 namespace OrleansPbft.Core;
 
 /// <summary>Whether the request with a given number in a <see cref="Session"/> was executed.</summary>

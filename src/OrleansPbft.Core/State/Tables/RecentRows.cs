@@ -1,5 +1,3 @@
-using System.Runtime.CompilerServices;
-
 namespace OrleansPbft.Core;
 
 /// <summary>The last few rows that a <see cref="StateTable"/> has looked up. A removal stands for an absent row.</summary>

@@ -1,5 +1,3 @@
-using System.Runtime.InteropServices;
-
 namespace OrleansPbft.Core;
 
 /// <summary>The uncommitted writes of a <see cref="StateTable"/>, with their undo log. Not thread-safe.</summary>

@@ -1,5 +1,3 @@
-using HdrHistogram;
-
 namespace OrleansPbft.Node;
 
 /// <summary>

@@ -1,5 +1,3 @@
-using HdrHistogram;
-
 namespace OrleansPbft.Node;
 
 /// <summary>Reports throughput and latency, from the counts of this process's replicas.</summary>

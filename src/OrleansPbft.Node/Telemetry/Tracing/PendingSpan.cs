@@ -1,5 +1,3 @@
-using System.Diagnostics;
-
 namespace OrleansPbft.Node;
 
 /// <summary>The root span of a long operation. It is written when the operation ends.</summary>

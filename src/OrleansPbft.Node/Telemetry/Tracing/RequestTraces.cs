@@ -1,5 +1,3 @@
-using System.Diagnostics;
-
 namespace OrleansPbft.Node;
 
 /// <summary>The trace context of a request that waits to be ordered or executed.</summary>

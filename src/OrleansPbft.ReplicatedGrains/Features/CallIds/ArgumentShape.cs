@@ -1,6 +1,3 @@
-using System.Reflection;
-using System.Runtime.CompilerServices;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>What <see cref="CallDigest"/> must know of a type, or of a list of parameters, to leave out defaults.</summary>

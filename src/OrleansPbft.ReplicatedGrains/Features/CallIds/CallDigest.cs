@@ -1,7 +1,3 @@
-using System.Runtime.InteropServices;
-using System.Text;
-using System.Text.Json;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Distinguishes a retry from a different call with the same id, even across an upgrade.</summary>

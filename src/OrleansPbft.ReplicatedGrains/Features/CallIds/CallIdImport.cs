@@ -1,5 +1,3 @@
-using System.Buffers.Text;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Imports the call ids of an export, and lets those of the old silos hold at the new ones.</summary>

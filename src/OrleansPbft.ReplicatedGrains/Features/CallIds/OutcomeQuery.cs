@@ -1,6 +1,3 @@
-using System.Text;
-using System.Text.Json;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Answers <see cref="GrainCall.GetOutcome"/> from the row of an id. Nothing runs, and nothing is written.</summary>

@@ -1,5 +1,3 @@
-using System.Text;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Guards the id of a client's own call. The statuses Done and Rejected are final.</summary>

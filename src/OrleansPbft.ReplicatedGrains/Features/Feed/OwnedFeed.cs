@@ -1,5 +1,3 @@
-using System.Text;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Decides what one <see cref="FeedQuery"/> shows of the sources that are <see cref="ValueSource.OwnerOnly"/>.</summary>

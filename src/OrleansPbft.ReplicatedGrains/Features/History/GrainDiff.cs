@@ -1,7 +1,3 @@
-using System.Globalization;
-using System.Runtime.CompilerServices;
-using MessagePack;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Lists what a call has changed in one grain. It compares stored bytes, so no way of changing a value can escape it.</summary>

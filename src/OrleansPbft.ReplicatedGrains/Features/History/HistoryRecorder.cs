@@ -1,5 +1,3 @@
-using Orleans.Streams;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Observes one activation of a grain, and appends the history entry after the grain is saved.</summary>

@@ -1,5 +1,3 @@
-using MessagePack;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Takes the data that upgrades have removed out of the entries of one class, when they are read.</summary>

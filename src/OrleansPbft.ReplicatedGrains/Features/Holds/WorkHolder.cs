@@ -1,5 +1,3 @@
-using System.Runtime.CompilerServices;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Puts work among the <see cref="HeldWork"/>, and keeps later work behind it.</summary>

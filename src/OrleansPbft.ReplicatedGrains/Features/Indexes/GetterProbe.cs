@@ -1,5 +1,3 @@
-using System.Collections;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Runs a getter on stored grains in synthetic calls, each with full limits and no effect.</summary>

@@ -1,5 +1,3 @@
-using System.Runtime.InteropServices;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Maintains and queries the indexes of grains (docs/internals/features.md#indexes).</summary>

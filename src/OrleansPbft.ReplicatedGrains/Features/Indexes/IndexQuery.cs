@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Answers the queries of the indexes of one class.</summary>

@@ -1,6 +1,3 @@
-using System.Globalization;
-using System.Runtime.CompilerServices;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Fits the <see cref="MigrationRows"/> of a class to its current migrations and retirements.</summary>

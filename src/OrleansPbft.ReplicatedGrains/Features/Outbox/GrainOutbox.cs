@@ -1,6 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
-using OrleansPbft.ReplicatedGrains;
-
 namespace OrleansPbft;
 
 /// <summary>

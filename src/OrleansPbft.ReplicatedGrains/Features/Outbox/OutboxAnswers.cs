@@ -1,6 +1,3 @@
-using System.Reflection;
-using System.Text;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>What a member reports about a request that a grain has put in the outbox.</summary>

@@ -1,7 +1,3 @@
-using System.Text;
-using Microsoft.Extensions.DependencyInjection;
-using OrleansPbft.ReplicatedGrains;
-
 namespace OrleansPbft;
 
 /// <summary>

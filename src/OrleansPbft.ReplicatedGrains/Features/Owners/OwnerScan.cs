@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Begins an <see cref="OwnerFill"/>, and runs its slices.</summary>

@@ -1,5 +1,3 @@
-using System.Text.Json;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Reads one page of a durable collection for a caller outside the grain.</summary>

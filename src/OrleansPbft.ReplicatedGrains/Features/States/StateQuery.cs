@@ -1,5 +1,3 @@
-using System.Text.Json;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Answers the built-in calls that show the states of grains: one, a part of one, or a page.</summary>

@@ -1,6 +1,3 @@
-using System.Reflection;
-using Orleans.Streams;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>The base class of a stream, both as a replicated grain sees it and as a client sees it.</summary>

@@ -1,5 +1,3 @@
-using System.Text;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>A <see cref="Disclosure"/> on its way from a private call to the cluster.</summary>

@@ -1,6 +1,3 @@
-using System.Text;
-using OrleansPbft.ReplicatedGrains;
-
 namespace OrleansPbft;
 
 /// <summary>A value that a private grain has published to the whole cluster (see <c>pbft docs private-grains</c>).</summary>

@@ -1,5 +1,4 @@
 using Orleans.Providers.Streams.Common;
-using Orleans.Streams;
 
 namespace OrleansPbft.ReplicatedGrains;
 

@@ -1,7 +1,4 @@
-using System.Collections;
 using System.Runtime.ExceptionServices;
-using Microsoft.Extensions.Logging;
-using OrleansPbft.ReplicatedGrains.CompilerServices;
 
 namespace OrleansPbft;
 

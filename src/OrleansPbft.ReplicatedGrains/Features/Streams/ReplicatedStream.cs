@@ -1,6 +1,3 @@
-using Microsoft.Extensions.DependencyInjection;
-using Orleans.Streams;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>The stateless stream provider that a replicated grain gets, whichever provider name it asks for.</summary>

@@ -1,5 +1,3 @@
-using System.Reflection;
-using Orleans.Streams;
 using Orleans.Streams.Core;
 
 namespace OrleansPbft.ReplicatedGrains;

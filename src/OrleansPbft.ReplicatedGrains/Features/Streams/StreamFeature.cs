@@ -1,5 +1,3 @@
-using System.Runtime.CompilerServices;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Orleans' streams and grain observers. Clients read the items and calls from logs of events.</summary>

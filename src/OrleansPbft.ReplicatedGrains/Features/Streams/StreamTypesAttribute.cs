@@ -1,6 +1,3 @@
-using Orleans.Streams;
-using OrleansPbft.ReplicatedGrains;
-
 [assembly: StreamTypes]
 
 namespace OrleansPbft.ReplicatedGrains;

@@ -1,5 +1,3 @@
-using System.Text.Json.Serialization;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>What a member has decided about some <see cref="FailedWork"/> or <see cref="RetriedWork"/>.</summary>

@@ -1,6 +1,3 @@
-using System.Diagnostics;
-using System.Net.WebSockets;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

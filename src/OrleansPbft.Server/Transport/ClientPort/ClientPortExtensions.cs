@@ -1,5 +1,3 @@
-using Microsoft.Extensions.DependencyInjection.Extensions;
-
 namespace OrleansPbft.Server;
 
 /// <summary>Adds the <see cref="ClientPort"/> to a host.</summary>

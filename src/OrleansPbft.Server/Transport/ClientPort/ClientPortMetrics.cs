@@ -1,5 +1,3 @@
-using System.Diagnostics.Metrics;
-
 namespace OrleansPbft.Server;
 
 /// <summary>The metrics of the <see cref="ClientPort"/>.</summary>

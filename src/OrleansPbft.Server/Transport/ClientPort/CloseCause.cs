@@ -1,5 +1,3 @@
-using System.Net.WebSockets;
-
 namespace OrleansPbft.Server;
 
 /// <summary>Why a client's connection ended. The names appear in metrics.</summary>

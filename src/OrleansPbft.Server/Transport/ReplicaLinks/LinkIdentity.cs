@@ -1,6 +1,3 @@
-using System.Collections.Immutable;
-using System.Security.Cryptography.X509Certificates;
-
 namespace OrleansPbft.Server;
 
 /// <summary>The ids, keys and addresses with which a silo and its peers connect to each other, in one epoch.</summary>

@@ -1,5 +1,3 @@
-using System.Diagnostics.Metrics;
-
 namespace OrleansPbft.Server;
 
 /// <summary>The metrics of each <see cref="ReplicaLink"/>.</summary>

@@ -1,7 +1,3 @@
-using System.Collections.Concurrent;
-using System.Globalization;
-using Microsoft.AspNetCore.Http.Features;
-
 namespace OrleansPbft.Server;
 
 /// <summary>

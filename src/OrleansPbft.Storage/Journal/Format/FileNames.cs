@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace OrleansPbft.Storage;
 
 /// <summary>The names of a journal's files. Their ordinal order is the order of their numbers.</summary>
