@@ -18,8 +18,10 @@ internal sealed class Marker
 
     private readonly SearchValues<string> _forms;
 
-    public Marker()
+    /// <param name="text">For a secret that cannot be random, such as a method's name. It needs 16 characters or more.</param>
+    public Marker(string? text = null)
     {
+        Text = text ?? RandomNumberGenerator.GetString("ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnpqrstuvwxyz", 24);
         string[] layer =
         [
             Text,
@@ -33,8 +35,7 @@ internal sealed class Marker
         _forms = SearchValues.Create([.. forms], StringComparison.Ordinal);
     }
 
-    public string Text { get; } =
-        RandomNumberGenerator.GetString("ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnpqrstuvwxyz", 24);
+    public string Text { get; }
 
     public byte[] Bytes => Encoding.ASCII.GetBytes(Text);
 
