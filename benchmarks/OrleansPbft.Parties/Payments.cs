@@ -12,7 +12,7 @@ public interface IAccountMethods
 
 public interface ITellerMethods
 {
-    Task Add(int amount);
+    Task<long> Add(int amount);
 }
 
 public interface IBranchMethods
@@ -50,7 +50,7 @@ public abstract class TellerBase : ReplicatedGrain, ITellerMethods
 {
     private long _balance;
 
-    public async Task Add(int amount) => _balance += amount;
+    public async Task<long> Add(int amount) => _balance += amount;
 }
 
 public abstract class BranchBase(IReplicatedList<Posting> history) : ReplicatedGrain, IBranchMethods
