@@ -2,7 +2,6 @@ using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using OrleansPbft.Server;
-using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests.GeneratedClients;
 

@@ -3,7 +3,6 @@ using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 using OrleansPbft.Testing;
-using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
