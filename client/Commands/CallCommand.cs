@@ -61,13 +61,20 @@ internal static class CallCommand
                 )
                 .ToArray();
             var client = context.Receipt.Track(grains.Client, parse);
-            var answer = await new GrainClient(
-                await SealingClient.ForAsync(client, name, called, sealFor(parse), cancelled)
-            ).AskAsync(
-                new(name, parse.GetRequiredValue(key)!, called.Name, args, parse.GetValue(id)),
-                called.IsReadOnly,
-                cancelled
-            );
+            // A private call waits for a silent party and may run much later, so a retry always needs an id.
+            var ownId = grains.Client is CircleHostClient && !called.IsReadOnly ? $"{Guid.NewGuid():N}" : null;
+            GrainCall call = new(name, parse.GetRequiredValue(key)!, called.Name, args, parse.GetValue(id) ?? ownId);
+            GrainClient sender = new(await SealingClient.ForAsync(client, name, called, sealFor(parse), cancelled));
+            GrainAnswer answer;
+            try
+            {
+                answer = await sender.AskAsync(call, called.IsReadOnly, cancelled);
+            }
+            catch (PbftException unsettled) when (ownId is not null && call.Id == ownId && unsettled.MayHaveExecuted)
+            {
+                throw CallRetry.ToUnknown(ownId, unsettled);
+            }
+
             context.Seen.SeeKey(parse.GetRequiredValue(key)!);
             var (result, failure) = opener is null ? (answer.Value, null) : SealingCommands.Open(answer.Value, opener);
             if (failure is not null)

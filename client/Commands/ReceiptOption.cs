@@ -32,6 +32,8 @@ internal sealed class ReceiptOption
     {
         if (parse.GetValue(Option) is not { } file)
             return _client = new(client, ordersReads: false);
+        if (client is CircleHostClient)
+            throw new UsageException("A private call has no receipt, so leave out --receipt. A disclosure has one.");
         RequireNew(file);
         return _client = client.WithReceipt();
     }

@@ -37,7 +37,7 @@ internal static class CircleFindings
                     "host-stopped",
                     null,
                     $"This host runs no calls. Its state is {circle.State}. {circle.Problem}".TrimEnd(),
-                    circle.Problem is null ? "Wait for it." : "Its log says more."
+                    circle.State == "Stopped" ? "Restart it with the right charter and build." : "Wait for it."
                 )
                 {
                     IsError = true,

@@ -13,8 +13,6 @@ internal sealed class GrainsModule : IGrainsModule
 
     public void AddServices(IServiceCollection services)
     {
-        if (Environment.GetEnvironmentVariable(CircleTask.Variable) is not null)
-            throw new InvalidOperationException($"'pbft circle' has started a silo's program. {CircleTask.Advice}");
         services.AddSingleton(new ProgramScanner(services));
         services.TryAddSingleton(CreateClasses);
         services.TryAddSingleton<WorkClock>();

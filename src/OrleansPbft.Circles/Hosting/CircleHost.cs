@@ -1,9 +1,5 @@
-using System.Security.Cryptography;
-using System.Text.Json;
-using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using OrleansPbft.Admin;
-using OrleansPbft.Circles;
 
 namespace OrleansPbft;
 
@@ -118,6 +114,6 @@ public static class CircleHost
         await host.WaitForShutdownAsync(stop);
         return service.ExecuteTask?.Exception?.InnerException is { } fatal
             ? new([$"The host has failed. {fatal.Message}"], Fields: null)
-            : new(["The host has stopped."], []);
+            : new(["The host has stopped."], new() { ["folder"] = task.Folder });
     }
 }

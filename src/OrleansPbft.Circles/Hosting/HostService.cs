@@ -1,7 +1,6 @@
 using System.Diagnostics.Metrics;
 using System.Globalization;
 using Microsoft.AspNetCore.Builder;
-using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using OrleansPbft.Admin;
@@ -196,7 +195,9 @@ internal sealed partial class HostService : BackgroundService, IGrainServiceObse
             _charter.Fingerprint,
             _name,
             $"{own?.State ?? (queue is null ? HostState.Starting : HostState.Running)}",
-            own?.Problem,
+            own is { State: HostState.Restoring, Problem: null }
+                ? $"It has restored {own.Rows:N0} rows."
+                : own?.Problem,
             _charter.Needed,
             settled,
             queue?.Waiting ?? 0,

@@ -193,6 +193,8 @@ internal static class SiloWiring
         services.Configure<ExceptionSerializationOptions>(static exceptions =>
             exceptions.SupportedNamespacePrefixes.Add(nameof(OrleansPbft))
         );
+        if (Environment.GetEnvironmentVariable(CircleTask.Variable) is not null)
+            throw new InvalidOperationException($"'pbft circle' has started a silo's program. {CircleTask.Advice}");
         IGrainsModule.Deployed?.AddServices(services);
         services.AddSingleton<ReplicaMetrics>();
         services.AddSingleton<JournalReporter>();

@@ -26,7 +26,7 @@ public sealed class LineCompleterTests
     [InlineData("put --if-version=3 --if", "")]
     [InlineData("put --if-version 3 --if", "")]
     [InlineData("status --w", "--watch")]
-    [InlineData("status --watch --", "--config --endpoint --help --interval --json --key --timeout")]
+    [InlineData("status --watch --", "--circle --config --endpoint --help --interval --json --key --timeout")]
     [InlineData("--end", "--endpoint")]
     [InlineData("--endpoint http://127.0.0.1:9 stat", "status")]
     [InlineData("keys init --access ", "Listed Open")]

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Diagnostics.Metrics;
+using System.Text.RegularExpressions;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
@@ -109,7 +110,7 @@ public sealed class CircleHostTests : IAsyncLifetime
     }
 
     [Fact, Trait("Category", "Nightly")]
-    public async Task The_doctor_the_metrics_and_the_caller_name_a_silent_party()
+    public async Task The_doctor_the_metrics_and_the_caller_name_a_party_that_is_silent_or_differs()
     {
         await StartAsync("alpha");
         ConcurrentDictionary<string, long> silent = [];
@@ -126,11 +127,17 @@ public sealed class CircleHostTests : IAsyncLifetime
         await _rig.DiagnosedAsync("alpha", "error (party-silent): beta is silent");
         listener.RecordObservableInstruments();
 
-        Assert.Contains("beta", unanswered.Errors, StringComparison.Ordinal);
+        var id = Regex.Match(unanswered.Errors, @"the id (\w+) is unknown.* beta").Groups[1].Value;
+        Assert.NotEmpty(id);
         Assert.Equal((0, 1), (silent["alpha"], silent["beta"]));
         await StartAsync("beta");
         await _rig.DiagnosedAsync("alpha", "Nothing needs attention.");
+        Assert.Equal("5", await _rig.AskAsync("alpha", "call", "Contract", "may", "Charge", "5", "--id", id));
         Assert.Equal("5", await _rig.AskAsync("beta", "call", "Contract", "may", "Total"));
+
+        var differing = await _rig.AsAsync("alpha", "call", "Contract", "may", "Guess");
+        Assert.Contains("did not agree", differing.Errors, StringComparison.Ordinal);
+        await _rig.DiagnosedAsync("alpha", "warning (party-differs): beta has confirmed another outcome");
     }
 
     [Fact, Trait("Category", "Nightly")]

@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using Microsoft.AspNetCore.Authorization;
 using Orleans.Concurrency;
 using Orleans.Streams;
@@ -16,6 +17,10 @@ public interface IContract : IReplicatedGrain, IGrainWithStringKey
 
     [Authorize(Roles = "billing")]
     Task Send(string streams);
+
+    /// <summary>Has another result in each host.</summary>
+    [Authorize(Roles = "billing")]
+    Task<string> Guess();
 
     [Authorize(Roles = "billing, regulator"), ReadOnly]
     Task<long> Total();
@@ -43,6 +48,9 @@ public sealed class Contract : ReplicatedGrain, IContract
     }
 
     public Task Send(string streams) => this.GetStreamProvider("any").GetStream<long>(streams, Key).OnNextAsync(_cents);
+
+    [Trusted]
+    public Task<string> Guess() => Task.FromResult(RandomNumberGenerator.GetHexString(32));
 
     public Task<long> Total() => Task.FromResult(_cents);
 }
