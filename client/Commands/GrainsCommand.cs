@@ -19,6 +19,8 @@ internal static class GrainsCommand
             HistoryCommands.CreateProve(context),
             LoadCommand.Create(context),
             OpenApiCommand.Create(context),
+            FileCommands.CreateUpload(context),
+            FileCommands.CreateDownload(context),
             OutcomeCommand.Create(context),
             RolesCommand.Create(context),
             OutboxCommand.Create(context),

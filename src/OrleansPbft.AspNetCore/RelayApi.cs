@@ -1,4 +1,6 @@
+using System.Buffers;
 using System.ComponentModel;
+using System.Net.Mime;
 using System.Text;
 using System.Text.Json.Serialization;
 using Microsoft.AspNetCore.Http.HttpResults;
@@ -15,6 +17,8 @@ internal static class RelayApi
 {
     public const string WrongMediaType =
         $"The body must be the token of a signed call. Send it with Content-Type: {SignedCall.MediaType}.";
+
+    private const int MaxTransferBytes = FileOperation.MaxBytes + 4096; // with its token
 
     /// <summary>Maps a relay into an application's server, whose routing would answer 405 and 415 without a body.</summary>
     /// <inheritdoc cref="Map"/>
@@ -91,6 +95,19 @@ internal static class RelayApi
             .WithSummary(
                 "Relays a call that a user has signed as a JWS, and returns its receipt. Only the receipt proves the outcome."
             );
+        routes
+            .MapPost("files", async (HttpRequest request, CancellationToken cancelled) =>
+            {
+                var body = await ReadAsync(request, MaxTransferBytes, "The transfer of a file's chunks", cancelled);
+                return TypedResults.Bytes(
+                    await relay.Value.TransferAsync(body, cancelled),
+                    MediaTypeNames.Application.Octet
+                );
+            })
+            .Accepts<Stream>(MediaTypeNames.Application.Octet)
+            .Produces<Stream>(contentType: MediaTypeNames.Application.Octet)
+            .ProducesProblem(StatusCodes.Status422UnprocessableEntity)
+            .WithSummary("Reads or writes chunks of a file for a user who signs. See 'pbft docs file-format'.");
         return routes;
     }
 
@@ -104,15 +121,24 @@ internal static class RelayApi
         CancellationToken cancelled
     )
     {
-        var body = (await request.BodyReader.ReadAtLeastAsync(SignedCall.MaxBytes + 1, cancelled)).Buffer;
-        var token = body.Length <= SignedCall.MaxBytes ? Encoding.UTF8.GetString(body) : null;
-        request.BodyReader.AdvanceTo(body.End);
-        if (token is null)
-            return Problem(
-                StatusCodes.Status413PayloadTooLarge,
-                "too-large",
-                $"A signed call may be at most {SignedCall.MaxBytes} bytes long."
-            );
+        var token = Encoding.UTF8.GetString(await ReadAsync(request, SignedCall.MaxBytes, "A signed call", cancelled));
         return TypedResults.Text(await relay.SendAsync(token, epoch, cancelled), "text/plain; charset=utf-8");
+    }
+
+    private static async Task<byte[]> ReadAsync(
+        HttpRequest request,
+        int limit,
+        string what,
+        CancellationToken cancelled
+    )
+    {
+        var body = (await request.BodyReader.ReadAtLeastAsync(limit + 1, cancelled)).Buffer;
+        var bytes = body.Length <= limit ? body.ToArray() : null;
+        request.BodyReader.AdvanceTo(body.End);
+        return bytes
+            ?? throw new BadHttpRequestException(
+                $"{what} may be at most {limit} bytes long.",
+                StatusCodes.Status413PayloadTooLarge
+            );
     }
 }

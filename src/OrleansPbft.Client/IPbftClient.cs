@@ -57,6 +57,10 @@ public interface IPbftClient
     internal Task WaitAsync(ReadOnlyMemory<byte> operation, CancellationToken cancellationToken) =>
         Task.Delay(GrainClient.PollInterval, cancellationToken);
 
+    /// <summary>Makes one attempt to read or write chunks of a file. Ask the <see cref="Signer"/>.</summary>
+    internal Task<ReadOnlyMemory<byte>> TransferAsync(FileOperation operation, CancellationToken cancellationToken) =>
+        operation.SubmitAsync(this, cancellationToken);
+
     /// <summary>
     /// Selects the service that operations are sent to. By default, a client addresses the cluster's first service.
     /// </summary>

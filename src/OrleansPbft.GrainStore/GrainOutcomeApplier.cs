@@ -65,6 +65,7 @@ internal sealed class GrainOutcomeApplier(
             new EventEraser(state),
             new HistorySweeper(state),
             new WorkBacklog(state),
+            new FileStore(state),
         ];
 
     /// <inheritdoc cref="IReplicatedService.Restore"/>
@@ -107,6 +108,10 @@ internal sealed class GrainOutcomeApplier(
         if (trace is List<GrainCallTrace> calls)
             Record(context, calls);
     }
+
+    /// <remarks>Chunks would displace the entries. The call that accepts a file has its digest.</remarks>
+    public bool IsRecorded(ReadOnlySpan<byte> operation, in OperationContext context) =>
+        !FileOperation.Matches(operation) || !GrainFormat.Of(context).HasFiles;
 
     public void OnDiscarded(ReadOnlySpan<byte> operation, in OperationContext context)
     {

@@ -48,6 +48,7 @@ internal static class GrainRows
         new(HistoryStore.Prefix, OnImport.Convert, InQuota.Ignored) { IsByType = true },
         new(HistoryStore.ClassesKey, OnImport.Copy),
         new(HistorySweeper.Prefix, OnImport.Rebuild, InQuota.Ignored) { IsByType = true },
+        .. FileStore.Rows,
     ];
 
     /// <summary>Finds the kind of a row; null for a grain's record, and for an unknown key.</summary>

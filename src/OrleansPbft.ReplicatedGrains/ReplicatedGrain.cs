@@ -236,7 +236,7 @@ public abstract class ReplicatedGrain : IGrainBase, IGrainInstance
     protected void DeactivateOnIdle() => Activation.Deactivate();
 
     /// <summary>
-    /// Deletes the grain's fields, states, collections, reminders and subscriptions when this call ends. Even very
+    /// Deletes the grain's fields, states, collections, files, reminders and subscriptions when this call ends. Even very
     /// large collections are cheap to delete. Its history and its events remain, unless it calls
     /// <see cref="EraseHistory"/> too.
     /// </summary>
@@ -295,6 +295,28 @@ public abstract class ReplicatedGrain : IGrainBase, IGrainInstance
                 $"{nameof(NameExists)} needs a caller with a name, and answers only for that caller's domain. For other names, use {nameof(DomainExists)}."
             );
         return UserName.IsValid(name) && clients.DomainOf(name) == caller.Domain && clients.HasName(name);
+    }
+
+    /// <summary>Keeps a file that the caller has uploaded for this grain, until the grain deletes it. Repeating this does no harm.</summary>
+    /// <returns>The domains that can read the file, in ordinal order; none if it is public.</returns>
+    /// <exception cref="OperationRejectedException">
+    /// The file has expired, is for another grain or from another caller, or does not match. Or the call is read-only.
+    /// </exception>
+    /// <exception cref="ArgumentNullException"><paramref name="file"/> is null.</exception>
+    protected IReadOnlyList<string> AcceptFile(FileReference file)
+    {
+        ArgumentNullException.ThrowIfNull(file);
+        return FileFeature.Accept(Activation.UseCall(), file);
+    }
+
+    /// <summary>Deletes a file that this grain has accepted. Its uploader's member gets the space back soon after.</summary>
+    /// <returns>False if the file is deleted already, or was never accepted.</returns>
+    /// <exception cref="OperationRejectedException">The file is for another grain, or the call is read-only.</exception>
+    /// <exception cref="ArgumentNullException"><paramref name="file"/> is null.</exception>
+    protected bool DeleteFile(FileReference file)
+    {
+        ArgumentNullException.ThrowIfNull(file);
+        return FileFeature.Delete(Activation.UseCall(), file);
     }
 
     /// <summary>Publishes an event. Subscribers receive it if the transaction commits, and only then.</summary>

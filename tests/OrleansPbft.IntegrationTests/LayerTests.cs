@@ -24,12 +24,12 @@ public sealed partial class LayerTests
         ["Services"] = ("Core Security", ". | KeyValue | Configuration | Clients | Ledger"),
         ["Client"] = (
             "Core Security Services",
-            "Sockets | . Connections Grains Ledger Requests Sealing Telemetry | Configuration Circles"
+            "Sockets | . Connections Files Grains Ledger Requests Sealing Telemetry | Configuration Circles"
         ),
         ["Gateway"] = (Client, "."),
         ["GrainStore"] = (
             Client,
-            "Metering | Encoding | Grains | Batches | Roles | Streams | Events | History | CallIds | Indexes | Migrations | Work | Outbox | ."
+            "Metering | Encoding | Grains | Batches | Roles | Streams | Events | History | CallIds | Indexes | Migrations | Work | Outbox | Files | ."
         ),
         ["ReplicatedGrains"] = (
             $"{Client} Gateway GrainStore",

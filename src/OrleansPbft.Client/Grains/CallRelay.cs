@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using System.Net;
 using System.Text;
 using OrleansPbft.Client;
-using OrleansPbft.Security;
 
 namespace OrleansPbft;
 
@@ -23,6 +22,7 @@ public sealed class CallRelay : ICallRelay
     private readonly ReceiptBatcher _receipts;
     private readonly GenerationalMap<ClientId, bool> _isAdmitted = new(capacity: 65_536);
     private readonly TokenBackoff _backoff;
+    private readonly TimeProvider _time;
     private readonly ConcurrentDictionary<Digest, Lazy<Task<Receipt>>> _tokensInFlight = [];
 
     // Strangers can cause replays, so those do not take the places of the signer's other calls.
@@ -40,7 +40,7 @@ public sealed class CallRelay : ICallRelay
         ArgumentNullException.ThrowIfNull(client);
         _grains = client.For(GrainCall.Service);
         _receipts = new(client);
-        _backoff = new(time);
+        _backoff = new(_time = time);
     }
 
     /// <inheritdoc/>
@@ -60,6 +60,41 @@ public sealed class CallRelay : ICallRelay
         // Senders of one token share its receipt, but may know different epochs.
         var epochs = receipt.Checkpoint.Epochs;
         return $"{receipt.WithEpochs(epochs[(int)Math.Clamp(knownEpoch, 0, epochs.Length)..])}";
+    }
+
+    /// <inheritdoc/>
+    public async Task<ReadOnlyMemory<byte>> TransferAsync(
+        ReadOnlyMemory<byte> request,
+        CancellationToken cancellationToken = default
+    )
+    {
+        var end = Math.Max(0, request.Span.IndexOf((byte)'\n'));
+        var signed = Authenticate(request[..end].ToArray());
+        var queue = (signed.Signer, false);
+        try
+        {
+            TakePlace(queue);
+            var operation = FileOperation.Decode(request[(end + 1)..]);
+            if (
+                (signed.Claims.Relay, signed.Claims.Id, signed.Signer)
+                    != ($"{_grains.Id}", Digest.Of(request.Span[(end + 1)..]).ToHex(), operation.Sender)
+                || signed.Claims.Expiry < _time.GetUtcNow().ToUnixTimeSeconds()
+            )
+                throw new OperationRejectedException(
+                    "The token has expired, or is for another relay or operation. Check the signer's clock."
+                );
+            await RequireEnrolledAsync(signed.Signer); // each time, because the replicas do not check a reader
+            return await operation.SubmitAsync(_grains, CancellationToken.None);
+        }
+        catch (Exception refusal)
+            when (refusal is OperationRejectedException or PbftOperationException { Status: ExecutionStatus.Rejected })
+        {
+            throw new PbftRefusedException((int)HttpStatusCode.UnprocessableEntity, "rejected", refusal.Message);
+        }
+        finally
+        {
+            CountCall(queue, -1);
+        }
     }
 
     /// <summary>Any other operation than a token would run with the server's own rights.</summary>
@@ -82,12 +117,7 @@ public sealed class CallRelay : ICallRelay
         var queue = (signed.Signer, _backoff.IsReplay(digest, signed.ExpiresAt));
         try
         {
-            if (CountCall(queue, 1) > MaxCallsOfSigner)
-                throw new PbftRefusedException(
-                    (int)HttpStatusCode.TooManyRequests,
-                    "busy",
-                    $"This key has {MaxCallsOfSigner} calls under way. Send the token again when one of them has completed."
-                );
+            TakePlace(queue);
             var index = _backoff.FindRecent(digest, signed.ExpiresAt) ?? await RecordAsync(signed, token, digest);
             return await _receipts.GetAsync(index, CancellationToken.None);
         }
@@ -127,6 +157,16 @@ public sealed class CallRelay : ICallRelay
         {
             throw new PbftRefusedException((int)HttpStatusCode.RequestEntityTooLarge, "too-large", tooLarge.Message);
         }
+    }
+
+    private void TakePlace((ClientId, bool) queue)
+    {
+        if (CountCall(queue, 1) > MaxCallsOfSigner)
+            throw new PbftRefusedException(
+                (int)HttpStatusCode.TooManyRequests,
+                "busy",
+                $"This key has {MaxCallsOfSigner} calls under way. Send the token again when one of them has completed."
+            );
     }
 
     private int CountCall((ClientId, bool) queue, int change)

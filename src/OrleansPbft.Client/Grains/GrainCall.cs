@@ -57,6 +57,8 @@ internal sealed record GrainCall(
     {
         if (operation is [>= 0x80, ..])
             operation = operation[1..]; // skips the byte that addresses the service
+        if (FileOperation.Matches(operation))
+            return "the transfer of a file";
         if (!operation.StartsWith("{\"grain\":\""u8))
             return null;
         var texts = new string?[3];
@@ -299,6 +301,8 @@ internal sealed record GrainCall(
     {
         if (operation is [>= 0x80, ..])
             operation = operation[1..]; // skips the byte that addresses the service
+        if (FileOperation.Matches(operation))
+            return nameof(FileOperation).GetHashCode(StringComparison.Ordinal); // so that slow transfers pause no user
         if (SignedCall.IsToken(operation))
             return SignedCall.PeekSigner(operation) is { } signer
                 ? signer.ToString().GetHashCode(StringComparison.Ordinal)

@@ -1,4 +1,5 @@
-using System.Net.Http.Headers;
+using System.Net.Mime;
+using System.Text;
 using System.Text.Json;
 using OrleansPbft.Client;
 
@@ -29,21 +30,39 @@ public sealed class HttpCallRelay(HttpClient http, Uri address) : ICallRelay
 
     /// <inheritdoc/>
     public async Task<ClientId> GetIdAsync(CancellationToken cancellationToken = default) =>
-        ClientId.TryParse(FindMember(await HedgeAsync(address, token: null, cancellationToken), "relay"), out var id)
+        ClientId.TryParse(
+            FindMember(await HedgeAsync(address, default, mediaType: null, cancellationToken), "relay"),
+            out var id
+        )
             ? id
             : throw new PbftConnectionException($"There is no relay at {address}.", mayHaveExecuted: false);
 
     /// <inheritdoc/>
-    public Task<string> SendAsync(string token, long knownEpoch, CancellationToken cancellationToken = default)
+    public async Task<string> SendAsync(string token, long knownEpoch, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(token);
         var url = address.OriginalString;
         if (knownEpoch > 0)
             url += $"{(url.Contains('?', StringComparison.Ordinal) ? '&' : '?')}epoch={knownEpoch}";
-        return HedgeAsync(new(url, UriKind.RelativeOrAbsolute), token, cancellationToken);
+        var body = Encoding.UTF8.GetBytes(token);
+        return Encoding.UTF8.GetString(
+            await HedgeAsync(new(url, UriKind.RelativeOrAbsolute), body, SignedCall.MediaType, cancellationToken)
+        );
     }
 
-    private static string? FindMember(string json, string name)
+    /// <inheritdoc/>
+    public async Task<ReadOnlyMemory<byte>> TransferAsync(
+        ReadOnlyMemory<byte> request,
+        CancellationToken cancellationToken = default
+    )
+    {
+        var parts = address.OriginalString.Split('?', 2);
+        parts[0] = parts[0].TrimEnd('/') + "/files";
+        Uri url = new(string.Join('?', parts), UriKind.RelativeOrAbsolute);
+        return await HedgeAsync(url, request, MediaTypeNames.Application.Octet, cancellationToken);
+    }
+
+    private static string? FindMember(byte[] json, string name)
     {
         try
         {
@@ -53,7 +72,7 @@ public sealed class HttpCallRelay(HttpClient http, Uri address) : ICallRelay
                 ? $"{value}"
                 : null;
         }
-        catch (JsonException)
+        catch (Exception malformed) when (malformed is JsonException or InvalidOperationException)
         {
             return null; // a proxy may answer with a page
         }
@@ -65,37 +84,47 @@ public sealed class HttpCallRelay(HttpClient http, Uri address) : ICallRelay
         );
 
     /// <summary>The first request stays open, because it may only be slow. Each copy replaces the one before.</summary>
-    private async Task<string> HedgeAsync(Uri url, string? token, CancellationToken cancellationToken)
+    private async Task<byte[]> HedgeAsync(
+        Uri url,
+        ReadOnlyMemory<byte> sent,
+        string? mediaType,
+        CancellationToken cancellationToken
+    )
     {
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var delay = HedgeAfter + TimeSpan.FromSeconds((token?.Length ?? 0) / SlowLinkBytesPerSecond);
-        var first = RequestAsync(url, token, ended.Token);
+        var delay = HedgeAfter + TimeSpan.FromSeconds(sent.Length / SlowLinkBytesPerSecond);
+        var first = RequestAsync(url, sent, mediaType, ended.Token);
         for (var isFirst = true; ; isFirst = false)
         {
             using var replaced = CancellationTokenSource.CreateLinkedTokenSource(ended.Token);
             var due = Task.Delay(delay, Time, replaced.Token);
-            var newest = isFirst ? first : RequestAsync(url, token, replaced.Token);
+            var newest = isFirst ? first : RequestAsync(url, sent, mediaType, replaced.Token);
             var winner = await Task.WhenAny(first, newest, due);
             if (winner != first && winner.Exception is not null) // a copy has failed, but the first may still succeed
                 winner = await Task.WhenAny(first, due);
             await (winner == due ? replaced : ended).CancelAsync();
-            if (winner is Task<string> answer)
+            if (winner is Task<byte[]> answer)
                 return await answer;
             cancellationToken.ThrowIfCancellationRequested();
         }
     }
 
-    /// <param name="token">Null to ask for the relay's id.</param>
-    private async Task<string> RequestAsync(Uri url, string? token, CancellationToken cancellationToken)
+    /// <param name="mediaType">Null to ask for the relay's id.</param>
+    private async Task<byte[]> RequestAsync(
+        Uri url,
+        ReadOnlyMemory<byte> sent,
+        string? mediaType,
+        CancellationToken cancellationToken
+    )
     {
-        using var request = new HttpRequestMessage(token is null ? HttpMethod.Get : HttpMethod.Post, url);
-        if (token is not null)
-            request.Content = new StringContent(token, new MediaTypeHeaderValue(SignedCall.MediaType));
+        using var request = new HttpRequestMessage(mediaType is null ? HttpMethod.Get : HttpMethod.Post, url);
+        if (mediaType is not null)
+            request.Content = new ReadOnlyMemoryContent(sent) { Headers = { ContentType = new(mediaType) } };
         using var response = await http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, cancellationToken);
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         timeout.CancelAfter(http.Timeout); // the client's own ends with the headers
         await response.Content.LoadIntoBufferAsync(MaxResponseBytes, timeout.Token);
-        var body = await response.Content.ReadAsStringAsync(cancellationToken);
+        var body = await response.Content.ReadAsByteArrayAsync(cancellationToken);
         if (response.IsSuccessStatusCode)
             return body;
         var status = (int)response.StatusCode;

@@ -19,4 +19,19 @@ public interface ICallRelay
     /// <returns>The text of the call's <see cref="Receipt"/>, even if the call failed or was rejected.</returns>
     /// <exception cref="PbftException">The relay rejected the token, or could not obtain a receipt.</exception>
     Task<string> SendAsync(string token, long knownEpoch, CancellationToken cancellationToken = default);
+
+    /// <summary>Reads or writes chunks of a file for a user. A wrapper that does not pass this on carries no files.</summary>
+    /// <param name="request">The signed request (see <c>pbft docs file-format</c>).</param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <returns>The replicas' result, without a receipt. The file's reference verifies it.</returns>
+    /// <exception cref="PbftException">The relay or the replicas refused the request, or could not be reached.</exception>
+    Task<ReadOnlyMemory<byte>> TransferAsync(
+        ReadOnlyMemory<byte> request,
+        CancellationToken cancellationToken = default
+    ) =>
+        throw new PbftRefusedException(
+            404,
+            "refused",
+            $"{GetType().Name} carries no files. Implement its {nameof(TransferAsync)}."
+        );
 }

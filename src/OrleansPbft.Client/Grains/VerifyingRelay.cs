@@ -19,6 +19,10 @@ internal interface ITrustedRelay
 
     /// <returns>The receipt is null in a tester.</returns>
     Task<(OperationResult Result, Receipt? Receipt)> SendAsync(string token, CancellationToken cancellationToken);
+
+    /// <summary>See <see cref="ICallRelay.TransferAsync"/>. Only this result is not verified.</summary>
+    Task<ReadOnlyMemory<byte>> TransferAsync(string token, byte[] operation, CancellationToken cancellationToken) =>
+        throw new NotSupportedException();
 }
 
 /// <summary>Accepts from a relay only what a receipt proves, and follows the epochs in those receipts. Thread-safe.</summary>
@@ -44,7 +48,12 @@ internal sealed class VerifyingRelay(ICallRelay relay, ClusterInfo trusted, Time
     )
     {
         var known = _newest;
-        var receipt = Complete(Receipt.Parse(await SendInTurnAsync(token, known.Epoch, cancellationToken)), known);
+        var receipt = Complete(
+            Receipt.Parse(
+                await InTurnAsync(() => relay.SendAsync(token, known.Epoch, cancellationToken), cancellationToken)
+            ),
+            known
+        );
         var epoch = known.GetEpoch(receipt.Checkpoint.Epochs);
         var call = receipt.VerifyEntry(epoch).Entry.Call
             ?? throw new InvalidDataException("The receipt's call was erased or withheld.");
@@ -59,6 +68,17 @@ internal sealed class VerifyingRelay(ICallRelay relay, ClusterInfo trusted, Time
             : throw new InvalidDataException("The receipt belongs to another call.");
     }
 
+    public Task<ReadOnlyMemory<byte>> TransferAsync(
+        string token,
+        byte[] operation,
+        CancellationToken cancellationToken
+    ) =>
+        InTurnAsync(
+            () =>
+                relay.TransferAsync((byte[])[.. Encoding.UTF8.GetBytes(token + '\n'), .. operation], cancellationToken),
+            cancellationToken
+        );
+
     /// <summary>
     /// Puts the client's own certificates before the later ones in an answer. So no earlier epoch can have signed it, and
     /// others can verify the receipt, whatever the relay has sent for the known epochs.
@@ -72,12 +92,12 @@ internal sealed class VerifyingRelay(ICallRelay relay, ClusterInfo trusted, Time
         ]);
     }
 
-    private async Task<string> SendInTurnAsync(string token, long knownEpoch, CancellationToken cancellationToken)
+    private async Task<T> InTurnAsync<T>(Func<Task<T>> send, CancellationToken cancellationToken)
     {
         await _inFlight.WaitAsync(cancellationToken);
         try
         {
-            return await relay.SendAsync(token, knownEpoch, cancellationToken);
+            return await send();
         }
         finally
         {

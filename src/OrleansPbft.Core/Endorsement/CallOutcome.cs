@@ -21,7 +21,8 @@ internal readonly record struct RowWrite(
 /// its key shares with the previous key, doubled, plus 1 for a new row ‖ the rest of the key ‖ version ‖ delta. The keys
 /// are in ascending order. A call that the trial has skipped has an empty encoding.</para>
 /// <para>The source of all deltas is the old values of the written rows, one after the other. So bytes that move from
-/// one row to another, as between the parts of a large value, are not sent again.</para>
+/// one row to another, as between the parts of a large value, are not sent again. The operation follows them,
+/// so that the chunks of a file are not sent a second time as rows.</para>
 /// <para>The call's cost is left out, because replicas with equal results and rows may count steps differently.</para>
 /// </remarks>
 /// <param name="Notes">Data for the service's <see cref="IOutcomeApplier"/>, in addition to the rows.</param>
@@ -61,7 +62,7 @@ internal readonly record struct CallOutcome(
 
     /// <summary>Computes the written rows. The table must be as it was when the call was tried.</summary>
     /// <param name="value">A buffer for one value at a time.</param>
-    public RowChange[] Expand(TableBuffer table, ArrayBufferWriter<byte> value)
+    public RowChange[] Expand(TableBuffer table, ReadOnlySpan<byte> operation, ArrayBufferWriter<byte> value)
     {
         var changes = new RowChange[Writes.Count];
         for (var i = 0; i < changes.Length; i++)
@@ -70,7 +71,7 @@ internal readonly record struct CallOutcome(
             changes[i] = new(Writes[i].IsNew ? Row.Removal(key) : table.Find(key, lease: null), After: default);
         }
 
-        using var source = new DeltaSource(changes);
+        using var source = new DeltaSource(changes, operation);
         for (var i = 0; i < changes.Length; i++)
         {
             var (key, version, delta, _) = Writes[i];
@@ -95,11 +96,13 @@ internal readonly record struct CallOutcome(
         private readonly ArrayBufferWriter<byte> _delta = new();
 
         /// <param name="changes">The call's <see cref="StateTable.ChangesSince"/>.</param>
+        /// <param name="operation">Without its address; empty unless the rows may copy from it, as no release up to 1.0.0 allows.</param>
         public TriedCall Encode(
             OperationResult result,
             ReadOnlySpan<byte> header,
             ReadOnlySpan<byte> notes,
-            RowChange[] changes
+            RowChange[] changes,
+            ReadOnlySpan<byte> operation = default
         )
         {
             _outcome.ResetWrittenCount();
@@ -108,7 +111,7 @@ internal readonly record struct CallOutcome(
             _outcome.WritePrefixed(header);
             _outcome.WritePrefixed(notes);
 
-            using var source = new DeltaSource(changes);
+            using var source = new DeltaSource(changes, operation);
             var deltas = new ValueDelta(source.Bytes);
             ReadOnlySpan<byte> previousKey = [];
             for (var i = 0; i < changes.Length; i++)
@@ -134,7 +137,7 @@ internal readonly record struct CallOutcome(
     {
         private readonly byte[] _rented;
 
-        public DeltaSource(RowChange[] changes)
+        public DeltaSource(RowChange[] changes, ReadOnlySpan<byte> operation)
         {
             Places = new Range[changes.Length];
             var length = 0;
@@ -146,8 +149,9 @@ internal readonly record struct CallOutcome(
                 Places[i] = start..length;
             }
 
-            _rented = ArrayPool<byte>.Shared.Rent(length);
-            Bytes = _rented.AsMemory(0, length);
+            _rented = ArrayPool<byte>.Shared.Rent(length + operation.Length);
+            Bytes = _rented.AsMemory(0, length + operation.Length);
+            operation.CopyTo(_rented.AsSpan(length));
             for (var i = 0; i < changes.Length; i++)
             {
                 var place = _rented.AsSpan(Places[i]);

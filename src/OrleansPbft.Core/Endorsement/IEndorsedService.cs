@@ -57,6 +57,9 @@ internal interface IOutcomeApplier
     /// does not fail in the same way for ever.
     /// </summary>
     void OnDiscarded(ReadOnlySpan<byte> operation, in OperationContext context);
+
+    /// <summary>False for an operation that gets no entry in the ledger, however it ends.</summary>
+    bool IsRecorded(ReadOnlySpan<byte> operation, in OperationContext context) => true;
 }
 
 /// <summary>What a replica has computed for one call of a <see cref="Trial"/>.</summary>

@@ -69,6 +69,9 @@ internal readonly record struct GrainFormat(int Version)
     /// <summary>Domains publish sealing keys, and calls bring sealed values.</summary>
     public bool HasSealing => IsFrom(3);
 
+    /// <summary>Clients upload files, whose operations the ledger leaves out.</summary>
+    public bool HasFiles => IsFrom(3);
+
     public static GrainFormat Of(ProtocolOptions options) => new(options.FormatVersion);
 
     /// <summary>That of a batch. A local cluster replays earlier batches with their own version.</summary>

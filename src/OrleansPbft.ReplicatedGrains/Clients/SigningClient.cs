@@ -148,6 +148,35 @@ public sealed class SigningClient : IPbftClient
         CancellationToken cancellationToken
     ) => CallAsync(Decode(operations), isRead: true, cancellationToken);
 
+    async Task<ReadOnlyMemory<byte>> IPbftClient.TransferAsync(
+        FileOperation operation,
+        CancellationToken cancellationToken
+    )
+    {
+        var bytes = operation.Encode();
+        var claims = await ClaimAsync(
+            new("", "", "Transfer", []),
+            Digest.Of(bytes).ToHex(),
+            isRead: true,
+            cancellationToken
+        );
+        try
+        {
+            return await _relay.TransferAsync(_signer.Sign(claims), bytes, cancellationToken);
+        }
+        catch (Exception failure) when (!cancellationToken.IsCancellationRequested)
+        {
+            _relayId = null; // the server may have a new key
+            if (failure is PbftException)
+                throw;
+            throw new PbftConnectionException(
+                $"The relay did not answer. {failure.Message}",
+                mayHaveExecuted: true,
+                failure
+            );
+        }
+    }
+
     Task IPbftClient.WaitAsync(ReadOnlyMemory<byte> operation, CancellationToken cancellationToken) =>
         throw new NotSupportedException(
             "A signing client cannot wait for events, because each of its reads enters the ledger. Let the server announce changes, and then read them."
@@ -177,18 +206,8 @@ public sealed class SigningClient : IPbftClient
     private async Task<BundleAnswer> CallAsync(GrainCall call, bool isRead, CancellationToken cancellationToken)
     {
         isRead |= call.Grain.Length == 0;
-        var claims = new CallClaims(
-            $"{_relay.Cluster}",
-            _relayId ??= await GetRelayIdAsync(cancellationToken),
-            // A read always gets a new id, so that no earlier receipt can answer it.
-            (isRead ? null : call.Id) ?? NewCallId(),
-            (_relay.Time.GetUtcNow() + Lifetime).ToUnixTimeSeconds(),
-            isRead,
-            call with
-            {
-                Id = null,
-            }
-        );
+        // A read always gets a new id, so that no earlier receipt can answer it.
+        var claims = await ClaimAsync(call, (isRead ? null : call.Id) ?? NewCallId(), isRead, cancellationToken);
         var token = _signer.Sign(claims);
         if (token.Length > SignedCall.MaxBytes)
             throw new ArgumentException(
@@ -204,6 +223,24 @@ public sealed class SigningClient : IPbftClient
             throw PbftCallIdConflictException.Of(claims.Id, await FindStatusAsync(claims.Id, cancellationToken));
         }
     }
+
+    private async Task<CallClaims> ClaimAsync(
+        GrainCall call,
+        string id,
+        bool isRead,
+        CancellationToken cancellationToken
+    ) =>
+        new(
+            $"{_relay.Cluster}",
+            _relayId ??= await GetRelayIdAsync(cancellationToken),
+            id,
+            (_relay.Time.GetUtcNow() + Lifetime).ToUnixTimeSeconds(),
+            isRead,
+            call with
+            {
+                Id = null,
+            }
+        );
 
     private async Task<CallIdStatus> FindStatusAsync(string id, CancellationToken cancellationToken)
     {

@@ -22,7 +22,7 @@ internal sealed class RowPredictor(GrainClasses classes, CallFeature[] features,
         HashSet<ClientId> skipped = [];
         foreach (var (client, bytes) in operations)
         {
-            if (SignedCall.IsToken(bytes.Span) || skipped.Contains(client))
+            if (SignedCall.IsToken(bytes.Span) || FileOperation.Matches(bytes.Span) || skipped.Contains(client))
                 continue;
             try
             {

@@ -17,6 +17,7 @@ internal static class GrainFeatures
             new IndexFeature(),
             new MigrationFeature(),
             new OutboxFeature(),
+            new FileFeature(),
             new StreamFeature(),
             new FeedFeature(),
             new EventFeature(),

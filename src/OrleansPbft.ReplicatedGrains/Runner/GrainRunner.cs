@@ -69,6 +69,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             tried =
                 WorkScheduler.IsPoll(operation) ? Polls.Run(call, ordered)
                 : SignedCall.IsToken(operation) ? RunSigned(call, operation)
+                : FileOperation.Matches(operation) ? Encode(call, Transfer(call, operation, context.Client), operation)
                 : RunOrdered(call, ordered, GrainCall.Decode(operation));
         }
         catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
@@ -93,6 +94,8 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         OperationResult result;
         try
         {
+            if (FileOperation.Matches(operation))
+                return new(Transfer(call, operation, client), call.Work);
             var query = GrainCall.Decode(operation);
             call.NeedsOrder = !IsReadOnly(query);
             if (call.NeedsOrder)
@@ -157,6 +160,9 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             quota.Require();
         return CompleteCall(call, request, result);
     }
+
+    private OperationResult Transfer(RunningCall call, ReadOnlySpan<byte> operation, ClientId client) =>
+        Done(new FileTransfer(call, client, FileOperation.Decode(operation.ToArray())).Run());
 
     private TriedCall CompleteCall(RunningCall call, GrainCall request, OperationResult result)
     {
@@ -303,13 +309,14 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         return Encode(call, answer());
     }
 
-    private TriedCall Encode(RunningCall call, OperationResult result)
+    /// <param name="operation">The operation, if the rows repeat much of it.</param>
+    private TriedCall Encode(RunningCall call, OperationResult result, ReadOnlySpan<byte> operation = default)
     {
         var changes = State.ChangesSince(call.Start);
         _notes.ResetWrittenCount();
         if (result.Status == ExecutionStatus.Done || changes is not [])
             call.Ordered!.Notes.Write(_notes);
-        return _encoder.Encode(result, _store.State.Header, _notes.WrittenSpan, changes);
+        return _encoder.Encode(result, _store.State.Header, _notes.WrittenSpan, changes, operation);
     }
 
     public OperationResult Done(ReadOnlyMemory<byte> result, int reservedBytes = 0) =>

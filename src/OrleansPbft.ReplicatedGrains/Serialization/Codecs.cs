@@ -40,6 +40,7 @@ internal sealed class Codecs
         new BigIntegerCodec(),
         new ClientIdCodec(),
         new CommitmentCodec(),
+        new FileReferenceCodec(),
     }.ToDictionary(static codec => codec.Type);
 
     // Each declared collection, and what it is read back as.

@@ -164,6 +164,16 @@ internal sealed class CommitmentCodec : ScalarCodec<Commitment>
     public override Commitment Copy(ref ValueCopier copier, Commitment value) => value;
 }
 
+internal sealed class FileReferenceCodec : ScalarCodec<FileReference>
+{
+    public override string Format(FileReference value) => value.ToString();
+
+    public override FileReference Parse(ValueReader reader, string text) =>
+        FileReference.TryParse(text, out var file) ? file : throw Mismatch();
+
+    public override FileReference? Copy(ref ValueCopier copier, FileReference? value) => value;
+}
+
 internal sealed class ClientIdCodec : ScalarCodec<ClientId>
 {
     public override string Format(ClientId value) => $"{value}";

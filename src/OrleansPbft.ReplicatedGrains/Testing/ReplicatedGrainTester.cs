@@ -570,7 +570,7 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
                 Interlocked.Exchange(ref _ordered, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
             }
 
-            if (isOrdered || GrainCall.Decode(call).Grain.Length > 0) // ignores subscribers' background reads
+            if (isOrdered || (!FileOperation.Matches(call) && GrainCall.Decode(call).Grain.Length > 0)) // ignores subscribers' background reads
                 LastFailure = _first.Failure?.InnerException ?? _first.Failure;
             if (
                 isOrdered
@@ -601,6 +601,12 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
             string token,
             CancellationToken cancellationToken
         ) => Task.FromResult((tester.Run(Encoding.UTF8.GetBytes(token), id, isOrdered: true), (Receipt?)null));
+
+        public Task<ReadOnlyMemory<byte>> TransferAsync(
+            string token,
+            byte[] operation,
+            CancellationToken cancellationToken
+        ) => Task.FromResult(GrainClient.ValueOf(tester.Run(operation, id, isOrdered: true)));
     }
 }
 

@@ -77,7 +77,12 @@ internal static class GrainsHttpApi
     {
         if (
             context.ProblemDetails.Status == StatusCodes.Status415UnsupportedMediaType
-            && context.HttpContext.Request.Path.StartsWithSegments(RelayPath, StringComparison.OrdinalIgnoreCase)
+            && context.HttpContext.Request.Path.StartsWithSegments(
+                RelayPath,
+                StringComparison.OrdinalIgnoreCase,
+                out var rest
+            )
+            && rest.Value is null or "" or "/"
         )
             context.ProblemDetails.Detail = RelayApi.WrongMediaType;
     }

@@ -49,9 +49,9 @@ public sealed class FrozenHarbourTests : IDisposable
 
         var recorded = replays.SelectMany(static replay => replay.RowKeys).Select(GrainRows.KindOf);
 
-        // Only an import writes the silos' keys, and no recorded cluster began with one. No release has the other two.
+        // Only an import writes the silos' keys, and no recorded cluster began with one. No release has the others.
         Assert.Equal(
-            [GrainRows.SealingKeys, SiloKeys.RowKey, OwnerIndex.Prefix],
+            [GrainRows.SealingKeys, SiloKeys.RowKey, OwnerIndex.Prefix, .. FileStore.Rows.Select(static kind => kind.Prefix)],
             GrainRows.All.Except(recorded).Select(static kind => kind!.Prefix)
         );
     }

@@ -26,7 +26,7 @@ public sealed class RestoreTests : IDisposable
         using (var silo = await StartAsync(first))
         {
             Assert.Equal(request, await PayAsync(silo));
-            second = await RestoreAsync(silo, "second", isRehearsal: false);
+            second = await RestoreAsync(silo, Path.Combine(_root.FullName, "second"), isRehearsal: false);
             await silo.StopAsync(Cancelled);
         }
 
@@ -71,12 +71,12 @@ public sealed class RestoreTests : IDisposable
     private async Task<(Guid Request, string Directory)> PayAndRestoreAsync(bool isRehearsal)
     {
         using var silo = await HostTests.StartAsync(typeof(Buyer));
-        var made = (await PayAsync(silo), await RestoreAsync(silo, "first", isRehearsal));
+        var made = (await PayAsync(silo), await RestoreAsync(silo, Path.Combine(_root.FullName, "first"), isRehearsal));
         await silo.StopAsync(Cancelled);
         return made;
     }
 
-    private async Task<string> RestoreAsync(IHost silo, string name, bool isRehearsal)
+    internal static async Task<string> RestoreAsync(IHost silo, string directory, bool isRehearsal)
     {
         var download = (await silo.Services.GetRequiredService<BackupSource>().TakeAsync(Cancelled))!;
         using var lease = download.Lease;
@@ -86,7 +86,6 @@ public sealed class RestoreTests : IDisposable
         using var storage = new RecoveryStorage();
         using var progress = new OfflineProgress(static _ => { });
         using var key = KeyPair.Create();
-        var directory = Path.Combine(_root.FullName, name);
         new LocalRestore(backup, storage, progress) { FormerKeys = backup.Local!.Silo!.SiloKeys }.Write(
             directory,
             key,

@@ -48,14 +48,15 @@ internal sealed class RequestExecutor(ReplicatedState state)
         for (var i = 0; i < request.Operations.Length; i++)
         {
             var context = first.At(i);
+            var operation = ServiceAddress.Remove(request.Operations[i], _services.Length).Span;
             if (calls.HasOutcome(context.Position))
             {
                 Invariant.Require(!hasEnded, "a trial that skips a call skips the rest of its request");
-                ApplyOutcome(context, calls, applier);
+                ApplyOutcome(operation, context, calls, applier);
             }
             else if (!hasEnded && calls.FailureAt(context.Position) is { } failure)
             {
-                applier.OnDiscarded(ServiceAddress.Remove(request.Operations[i], _services.Length).Span, context);
+                applier.OnDiscarded(operation, context);
                 _runner.Results.Add(failure, []);
             }
             else
@@ -64,17 +65,22 @@ internal sealed class RequestExecutor(ReplicatedState state)
                 _runner.Results.Add(ExecutionStatus.NotExecuted, []);
             }
 
-            Record(request.Operations[i].Span, context);
+            Record(request.Operations[i].Span, context, applier.IsRecorded(operation, context));
         }
     }
 
-    private void ApplyOutcome(in OperationContext context, SettledCalls calls, IOutcomeApplier applier)
+    private void ApplyOutcome(
+        ReadOnlySpan<byte> operation,
+        in OperationContext context,
+        SettledCalls calls,
+        IOutcomeApplier applier
+    )
     {
         var (rows, table) = (applier.State, state.EndorsedTable);
         rows.CommitTo(table);
         TriedCall? own = context.Position < calls.Own.Length ? calls.Own.Span[context.Position] : null;
         var outcome = CallOutcome.Read(calls.Outcomes[context.Position], maxRows: own is null ? int.MaxValue : 0);
-        var changes = own?.Changes ?? outcome.Expand(table, _value);
+        var changes = own?.Changes ?? outcome.Expand(table, operation, _value);
         foreach (var change in changes)
             table.Replace(change);
         table.Header = [.. outcome.Header.Span];
@@ -84,7 +90,7 @@ internal sealed class RequestExecutor(ReplicatedState state)
     }
 
     /// <summary>Gives the ledger the operation whose result was just added, unless that operation has not begun.</summary>
-    private void Record(ReadOnlySpan<byte> operation, in OperationContext context)
+    private void Record(ReadOnlySpan<byte> operation, in OperationContext context, bool isRecorded = true)
     {
         state.Damage.RequireState(); // so that no wrong result is recorded
         if (_ledger is null)
@@ -92,6 +98,7 @@ internal sealed class RequestExecutor(ReplicatedState state)
         var result = _runner.Results.Last;
         if (
             result.Status == ExecutionStatus.NotExecuted
+            || !isRecorded
             || !_ledger.TryAppend(context, operation, result, WasPrivileged(operation))
         )
             _runner.Results.MarkLastUnrecorded();
