@@ -211,6 +211,23 @@ internal static partial class Commands
         return command;
     }
 
+    private static Command Files()
+    {
+        var callers = new ScheduleOptions(callers: 64).Callers;
+        var warmUp = Positive("--warm-up", "An eighth of the warm-up, in seconds.", 4);
+        return Define(
+            "files",
+            "The upload of a sealed file, alone and beside transfers.",
+            [callers, Rounds, warmUp],
+            parsed =>
+                FileReport.RunAsync(
+                    parsed.GetValue(Rounds),
+                    parsed.GetValue(callers),
+                    TimeSpan.FromSeconds(parsed.GetValue(warmUp))
+                )
+        );
+    }
+
     private static Command Latency()
     {
         var rates = PositiveList(

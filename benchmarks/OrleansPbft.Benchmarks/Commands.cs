@@ -67,6 +67,7 @@ internal static partial class Commands
             Latency(),
             Endurance(),
             EqualWork(),
+            Files(),
             Define("states", "Reading 20,000 states in pages, compared with one call for each.", [Rounds], parsed =>
                 StateReport.RunAsync(parsed.GetValue(Rounds))
             ),

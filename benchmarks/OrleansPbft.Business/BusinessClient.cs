@@ -38,6 +38,7 @@ internal sealed class BusinessClient(Clients clients)
             WorkloadKind.Transfer => RunTimedAsync(_ => _transfers!.TransferAsync()),
 #if HAS_SEALING
             WorkloadKind.Offer or WorkloadKind.OfferSealed => OfferLoad.RunAsync(clients, workload),
+            WorkloadKind.Upload => FileLoad.RunAsync(clients, workload, _ => _transfers!.TransferAsync()),
 #endif
             WorkloadKind.ReuseFirstId => RunOnceAsync(_ => PaymentLoadOf(workload).ReuseFirstIdAsync()),
             WorkloadKind.Edit => RunTimedAsync(_ => EditAsync(Random.Shared.Next(keys))),

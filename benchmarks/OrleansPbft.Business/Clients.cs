@@ -54,7 +54,7 @@ internal sealed class Clients(PbftClient first, string folder) : IAsyncDisposabl
             await client.DisposeAsync();
     }
 
-    private Task<PbftClient> GetAuthorityAsync() => ConnectAsync("authority", Workload.AuthorityKey);
+    public Task<PbftClient> GetAuthorityAsync() => ConnectAsync("authority", Workload.AuthorityKey);
 
     public async Task<PbftClient> ConnectAsync(string name, string keyFile) =>
         _others.GetValueOrDefault(name)

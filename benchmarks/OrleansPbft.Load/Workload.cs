@@ -30,6 +30,9 @@ internal enum WorkloadKind
     OfferSealed,
     ReuseFirstId,
 
+    /// <summary>Uploads a file with as many MiB as there are keys. The callers, if any, transfer meanwhile.</summary>
+    Upload,
+
     /// <summary>Fails unless the grains' balances and quantities add up to all acknowledged calls.</summary>
     Audit,
 

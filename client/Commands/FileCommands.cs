@@ -12,27 +12,22 @@ internal static class FileCommands
         var grain = GrainsCommand.AddGrain(command, context);
         var key = command.AddArgument<string>("key", "The grain's key.");
         var file = command.AddArgument<FileInfo>("file", $"At most {FileReference.MaxLength >> 20} MiB.");
-        var readers = command.AddOption<string?>("--seal-for", "domains", "Who can read it, with commas.");
+        var readersOf = command.AddSealFor();
         var isPublic = command.AddFlag("--public", "Let all members read it.");
         var progress = command.AddOption<FileInfo?>("--progress", "file", "The progress file. By default FILE.upload.");
         return context.WithAction(command, async (parse, cancelled) =>
         {
-            var (type, source, domains) = (
-                parse.GetRequiredValue(grain),
-                parse.GetRequiredValue(file),
-                parse.GetValue(readers)
-            );
-            if (parse.GetValue(isPublic) == domains is not null)
+            var (type, source) = (parse.GetRequiredValue(grain), parse.GetRequiredValue(file));
+            var domains = readersOf(parse);
+            if (parse.GetValue(isPublic) != (domains is []))
                 throw new UsageException("Give either --seal-for with the readers' domains, or --public.");
             if (context.Options.OfPrompt is null && context.Options.TargetOf(parse) is { Folder: null, KeyPath: null })
                 throw new UsageException(
                     "The call that passes the file to its grain needs the same key, so give --key or --config."
                 );
-            var (changed, saved) = (
-                source.LastWriteTimeUtc,
-                parse.GetValue(progress)?.FullName ?? $"{source.FullName}.upload"
-            );
+            var saved = parse.GetValue(progress)?.FullName ?? $"{source.FullName}.upload";
             await using var content = source.OpenRead();
+            var changed = File.GetLastWriteTimeUtc(content.SafeFileHandle);
             if (!content.CanSeek || content.Length > FileReference.MaxLength)
                 throw new UsageException(
                     content.CanSeek ? FileReference.TooLarge : $"{source} must be a file, and not a pipe."
@@ -43,18 +38,13 @@ internal static class FileCommands
             await context.OnAnsweredAsync();
 
             var (client, path) = (grains.Client, $"{type}/{parse.GetRequiredValue(key)}");
-            var purpose = Digest.Of(ServiceJson.Encode(new[] { $"{client.Id}", path, domains })).ToHex();
+            var purpose = Digest.Of(ServiceJson.Encode((string[])[$"{client.Id}", path, .. domains])).ToHex();
             var upload = File.Exists(saved) ? Load(saved, purpose) : null;
             if (upload is null)
             {
-                upload = domains is null
+                upload = domains is []
                     ? FileUpload.CreatePublic(path)
-                    : await FileUpload.CreateAsync(
-                        client,
-                        path,
-                        domains.Split(',', StringSplitOptions.TrimEntries),
-                        cancelled
-                    );
+                    : await FileUpload.CreateAsync(client, path, domains, cancelled);
                 FileSync.Replace(saved, stream => stream.Write(Encoding.UTF8.GetBytes($"{purpose} {upload.Export()}")));
             }
 
@@ -62,7 +52,7 @@ internal static class FileCommands
             try
             {
                 var reference = await upload.SendAsync(client, content, bar, cancelled);
-                if (File.GetLastWriteTimeUtc(source.FullName) != changed)
+                if (File.GetLastWriteTimeUtc(content.SafeFileHandle) != changed)
                     throw new InvalidDataException();
                 File.Delete(saved);
                 return CommandOutput.Done([$"{reference}"], new { reference, reference.Length });
@@ -83,12 +73,12 @@ internal static class FileCommands
         var command = new Command("download", "Download a file, and verify it.");
         var reference = command.AddArgument<string>("reference", "What the upload has printed, and a grain stores.");
         var output = command.AddRequired<FileInfo>("--out", "file", "The new file.");
-        var keyFile = command.AddOption<FileInfo?>("--open-with", "file", "The sealing key of a reader.");
+        var keyOf = command.AddOpenWith();
         return context.WithAction(command, async (parse, cancelled) =>
         {
             if (!FileReference.TryParse(parse.GetRequiredValue(reference), out var file))
                 throw new UsageException(FileReference.Form);
-            using var key = parse.GetValue(keyFile) is { } named ? SealingKey.Load(named.FullName) : null;
+            using var key = keyOf(parse);
             var (grains, target) = (
                 await context.ConnectToGrainsAsync(parse, cancelled),
                 parse.GetRequiredValue(output)

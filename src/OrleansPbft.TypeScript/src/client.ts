@@ -1,6 +1,7 @@
 import { base64url } from 'jose';
-import { fromHex, hasLoneSurrogate, idBytes } from './bytes.js';
+import { type Bytes, concat, fromHex, hasLoneSurrogate, idBytes, toHex } from './bytes.js';
 import type { Cluster } from './cluster.js';
+import { sha256 } from './crypto.js';
 import { CallExpiredError, CallFailedError, CallIdConflictError, OutcomeUnknownError, RelayError } from './errors.js';
 import { type HistoryPage, type HistoryQuery, readHistory, toPage } from './history.js';
 import { toJson } from './json.js';
@@ -237,6 +238,33 @@ export class SigningClient<Api extends Grains = Grains> {
       this.#relayId = undefined; // the relay may have a new key
       throw new OutcomeUnknownError(`${adviceFor(claims, cluster)} ${messageOf(cause)}`, jti, token, { cause });
     }
+  }
+
+  /** @internal */
+  get id(): string {
+    return this.#options.signer.id;
+  }
+
+  /**
+   * Reads or writes chunks of a file, which is always safe to repeat. The result is not verified.
+   * @internal
+   */
+  async transfer(operation: Bytes, options: SendOptions): Promise<Bytes> {
+    const { relay } = this.#options;
+    if (!relay.transfer) throw new TypeError("This relay carries no files. Implement its method 'transfer'.");
+    const id = toHex(await sha256(operation));
+    const attempt = async () => {
+      try {
+        const token = await this.#sign({ read: true, call: builtIn('Transfer') }, { ...options, id });
+        return await (relay as Required<Relay>).transfer(concat(token, '\n', operation), signalOf(options));
+      } catch (cause) {
+        this.#relayId = undefined; // the relay may have a new key
+        throw cause instanceof RelayError
+          ? cause
+          : new RelayError(`The relay did not answer. ${messageOf(cause)}`, { cause });
+      }
+    };
+    return retry(() => this.#inFlight.run(attempt, options.signal), options.signal);
   }
 
   async #call(call: GrainCall, { id = newCallId(), ...options }: CallOptions = {}): Promise<Proven<unknown>> {

@@ -11,6 +11,7 @@ export {
 export { Cluster } from './cluster.js';
 export { Commitment, type Opening } from './commitment.js';
 export * from './errors.js';
+export { type DownloadOptions, type FileTarget, FileUpload, type TransferOptions, downloadFile } from './files.js';
 export { type HistoryEntry, type HistoryPage, type HistoryQuery, verifyHistoryProof } from './history.js';
 export type { GrainsOf } from './openapi.js';
 export type { Proven } from './outcome.js';

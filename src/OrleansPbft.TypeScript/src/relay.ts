@@ -1,8 +1,9 @@
+import { type Bytes, fromUtf8 } from './bytes.js';
 import { RelayError } from './errors.js';
 import { parseObject } from './json.js';
 
 /** Keeps a hostile relay from filling the memory. */
-const maxResponseCharacters = 64 << 20;
+const maxResponseBytes = 64 << 20;
 const maxQuotedCharacters = 500;
 const hedgeAfterMilliseconds = 3000;
 /** A copy must not take the link from a request that is still being sent. */
@@ -19,6 +20,8 @@ export interface Relay {
    * @param signal Ends the wait, but not the call.
    */
   send(token: string, knownEpoch: number, signal: AbortSignal): Promise<string>;
+  /** Reads or writes chunks of a file, and returns the replicas' result. A relay without it carries no files. */
+  transfer?(request: Uint8Array<ArrayBuffer>, signal: AbortSignal): Promise<Uint8Array<ArrayBuffer>>;
 }
 
 /** The relay that `MapPbftRelay` adds to an application, or a silo's `/v1/relay`. */
@@ -33,22 +36,30 @@ export class HttpRelay implements Relay {
   }
 
   async getId(signal: AbortSignal): Promise<string> {
-    return String(parseObject(await this.#hedge(this.#url, {}, signal), "The relay's answer").relay);
+    return String(parseObject(fromUtf8(await this.#hedge(this.#url, {}, signal)), "The relay's answer").relay);
   }
 
-  send(token: string, knownEpoch: number, signal: AbortSignal): Promise<string> {
-    const headers = new Headers(this.#options.headers);
-    headers.set('Content-Type', 'application/jose');
+  async send(token: string, knownEpoch: number, signal: AbortSignal): Promise<string> {
     const query = knownEpoch === 0 ? '' : `${this.#url.includes('?') ? '&' : '?'}epoch=${knownEpoch}`;
-    return this.#hedge(this.#url + query, { method: 'POST', headers, body: token }, signal);
+    return fromUtf8(await this.#post(this.#url + query, 'application/jose', token, signal));
+  }
+
+  transfer(request: Uint8Array<ArrayBuffer>, signal: AbortSignal): Promise<Uint8Array<ArrayBuffer>> {
+    return this.#post(this.#url.replace(/\/?(?=\?|$)/, '/files'), 'application/octet-stream', request, signal);
+  }
+
+  #post(url: string, type: string, body: string | Bytes, signal: AbortSignal): Promise<Bytes> {
+    const headers = new Headers(this.#options.headers);
+    headers.set('Content-Type', type);
+    return this.#hedge(url, { method: 'POST', headers, body }, signal);
   }
 
   /**
    * HTTP does not tell a dead connection from a slow call. So while a request has no answer, a copy goes over another
    * connection every 3 s. The first request stays open, because it may only be slow. Each copy replaces the one before.
    */
-  async #hedge(url: string, request: RequestInit, signal: AbortSignal): Promise<string> {
-    const bytes = typeof request.body === 'string' ? request.body.length : 0;
+  async #hedge(url: string, request: RequestInit & { body?: string | Bytes }, signal: AbortSignal): Promise<Bytes> {
+    const bytes = request.body?.length ?? 0;
     const delay = hedgeAfterMilliseconds + 1000 * Math.floor(bytes / slowLinkBytesPerSecond);
     const first = new AbortController();
     let copy = new AbortController();
@@ -73,15 +84,15 @@ export class HttpRelay implements Relay {
     }
   }
 
-  async #request(url: string, request: RequestInit): Promise<string> {
+  async #request(url: string, request: RequestInit): Promise<Bytes> {
     const response = await fetch(url, { ...this.#options, ...request }).catch((cause: unknown) => {
       const hint = request.signal?.aborted ? '' : " A page of another origin needs the relay's CORS.";
       throw new RelayError(`The relay at ${this.#url} did not answer (${String(cause)}).${hint}`, { cause });
     });
     const { ok, status } = response;
-    const text = await readText(response);
-    if (ok) return text;
-    const quoted = detailOf(text).slice(0, maxQuotedCharacters).replace(/\p{C}/gu, ' ');
+    const body = await readBody(response);
+    if (ok) return body;
+    const quoted = detailOf(fromUtf8(body)).slice(0, maxQuotedCharacters).replace(/\p{C}/gu, ' ');
     throw new RelayError(`The relay answered with the status ${status}: ${quoted}`, { status });
   }
 }
@@ -96,13 +107,14 @@ function detailOf(text: string): string {
   }
 }
 
-async function readText({ body, status }: Response): Promise<string> {
-  const decoder = new TextDecoder();
-  let text = '';
+async function readBody({ body, status }: Response): Promise<Bytes> {
+  const parts: Uint8Array[] = [];
+  let length = 0;
   const write = (chunk: Uint8Array) => {
-    text += decoder.decode(chunk, { stream: true });
-    if (text.length > maxResponseCharacters) throw new RelayError("The relay's answer is too long.", { status });
+    parts.push(chunk);
+    if ((length += chunk.length) > maxResponseBytes)
+      throw new RelayError("The relay's answer is too long.", { status });
   };
   await body?.pipeTo(new WritableStream({ write }));
-  return text + decoder.decode();
+  return new Uint8Array(await new Blob(parts as Bytes[]).arrayBuffer());
 }

@@ -22,8 +22,8 @@ export async function retry<Result>(attempt: () => Promise<Result>, signal?: Abo
 }
 
 function isTransient(error: unknown): boolean {
-  if (!(error instanceof OutcomeUnknownError)) return false;
-  const { cause } = error;
+  if (!(error instanceof OutcomeUnknownError || error instanceof RelayError)) return false;
+  const cause = error instanceof RelayError ? error : error.cause;
   if (cause instanceof RelayError)
     return cause.status === undefined || cause.status === tooManyRequests || cause.status >= 500;
   return !(cause instanceof VerificationError || cause instanceof AttemptRefusedError);

@@ -33,7 +33,7 @@ before(() => {
   writeFileSync(join(project, 'package.json'), '{ "type": "module" }');
   run(npm, 'install', ...flags, '--no-audit', ...archives);
 
-  const sources = ['page.ts', 'sealing.ts', 'vectors.ts'];
+  const sources = ['file-relay.ts', 'page.ts', 'sealing.ts', 'vectors.ts'];
   for (const source of sources) copyFileSync(join(root, 'test', source), join(project, source));
   run(
     join(root, 'node_modules/typescript/bin/tsc'),
@@ -58,7 +58,7 @@ test('the installed package passes the vectors in Node.js', async () => {
 const skip = !usesBrowser && 'Install Chromium, or set PBFT_CHROMIUM.';
 
 test(
-  'in Chromium it passes the vectors, seals, and signs with a key that outlasts the page',
+  'in Chromium it passes the vectors, seals, transfers a file, and signs with a key that outlasts the page',
   { skip },
   async (context) => {
     const fake = createSealingCluster();
@@ -95,6 +95,8 @@ test(
     );
     const [opened] = await openAll({ ...sealedVectors, values: [{ name: 'Chromium', sealed, opens: {} }] });
     assert.deepEqual(opened?.opens, { bank: 1200, shop: 1200 });
+
+    assert.equal(await loadAndRun('/file-relay.js', `copyFile(${JSON.stringify(fake.file)})`), true);
 
     const call = `withdraw(${JSON.stringify(fake.file)})`;
     fake.replaceKeys();

@@ -60,6 +60,7 @@ public sealed class SecrecyTests : IAsyncLifetime
         var (plain, dossier) = (new Marker(), _client.GetGrain<IDossier>(7));
         await SendFromDotNetAsync(dossier);
         await SendFromConsoleAsync();
+        await DownloadAsync(await UploadAsync());
         await SlipAsync();
         await dossier.Leak(plain.Text, fails: false);
         await Assert.ThrowsAnyAsync<Exception>(() => dossier.Leak(plain.Text, fails: true));
@@ -88,9 +89,10 @@ public sealed class SecrecyTests : IAsyncLifetime
 
     [Fact]
     [Trait("Category", "Nightly")]
-    public async Task Keys_and_values_outlast_a_recovery()
+    public async Task Keys_values_and_files_outlast_a_recovery()
     {
         await SendFromDotNetAsync(_client.GetGrain<IDossier>(7));
+        var file = await UploadAsync();
         await RunAsync("ada", "backup", "--out", PathOf("backup.pbft")).Says();
         await StopAsync();
 
@@ -100,6 +102,7 @@ public sealed class SecrecyTests : IAsyncLifetime
         await StartAsync("restored");
 
         Assert.NotEqual(_client.Cluster.Id, _silo!.Cluster.Info.Id);
+        await DownloadAsync(file);
         await FileAsync("--seal-for", "shop").Says("2");
         await RunAsync("ada", "call", "Dossier", "7", "Findings", "--open-with", PathOf("shop.sealing"))
             .Says("\"cost\":1.5", "\"cost\":2");
@@ -174,6 +177,34 @@ public sealed class SecrecyTests : IAsyncLifetime
         );
         await RunAsync("ada", "call", "Dossier", "7", "Findings", "--open-with", PathOf("other.sealing"))
             .Fails("cannot open this value");
+    }
+
+    private async Task<string> UploadAsync()
+    {
+        await File.WriteAllLinesAsync(PathOf("scan"), Enumerable.Repeat(_secret.Text, 10_000), Cancelled);
+        var uploaded = await RunAsync(
+                "ada",
+                "grains",
+                "upload",
+                "Dossier",
+                "007",
+                PathOf("scan"),
+                "--seal-for",
+                "shop",
+                "--json"
+            )
+            .Json();
+        var file = uploaded.GetProperty("reference").GetString()!;
+        await RunAsync("ada", "call", "Dossier", "7", "Attach", file).Says();
+        return file;
+    }
+
+    private async Task DownloadAsync(string file)
+    {
+        string[] download = ["grains", "download", file, "--out", PathOf("copy"), "--open-with"];
+        await RunAsync("ada", [.. download, PathOf("bank.sealing")]).Fails("cannot open this value");
+        await RunAsync("ada", [.. download, PathOf("shop.sealing")]).Says("verified");
+        Assert.Equal(Enumerable.Repeat(_secret.Text, 10_000), File.ReadLines(PathOf("copy")));
     }
 
     private async Task SlipAsync()

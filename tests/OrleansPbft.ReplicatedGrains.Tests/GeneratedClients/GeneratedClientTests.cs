@@ -133,10 +133,23 @@ public sealed class GeneratedClientTests : IAsyncLifetime
         var vault = authority.GetGrain<IOrderDesk>("vault");
         var note = await authority.SealAsync(new Remark("from .NET"), vault, ["bank"], id: null, Cancelled);
         await vault.Confide(note);
-        await using var client = await TypeScript.StartAsync("signed-client.js", Address, PathOf("sealing.pem"));
+        using MemoryStream content = new(FileTests.Content(400_000)),
+            copy = new();
+        var upload = await authority.CreateUploadAsync(vault, ["bank"], Cancelled);
+        var file = await upload.SendAsync(authority, content, null, Cancelled);
+        await using var client = await TypeScript.StartAsync(
+            "signed-client.js",
+            Address,
+            PathOf("sealing.pem"),
+            $"{file}"
+        );
         var user = KeyConsent.Parse((await client.LineAsync("enroll ")).Split(' ')[1]);
         await authority.EnrollSigningUserAsync(user, "ada@bank", [], Cancelled);
         await client.TypeLineAsync("done");
+
+        var returned = FileReference.Parse((await client.LineAsync("file ")).Split(' ')[1]);
+        await authority.DownloadFileAsync(returned, copy, key, null, Cancelled);
+        Assert.Equal(content.ToArray(), copy.ToArray());
 
         await client.LineAsync("revoke");
         var beforeRevocation = await Desk("signed").Renumber(0);

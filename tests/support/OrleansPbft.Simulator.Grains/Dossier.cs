@@ -12,6 +12,8 @@ public interface IDossier : IReplicatedGrain, IGrainWithIntegerKey
 {
     Task<int> File(Sealed<Finding> finding);
 
+    Task Attach(FileReference file);
+
     /// <summary>Throws with all that the grain can tell about the value.</summary>
     Task Reject(Sealed<string> reason);
 
@@ -34,6 +36,8 @@ public sealed class Dossier : ReplicatedGrain, IDossier
         Publish(new Filed(finding));
         return Task.FromResult(_findings.Count);
     }
+
+    public Task Attach(FileReference file) => Task.FromResult(AcceptFile(file));
 
     public Task Reject(Sealed<string> reason) => throw new InvalidOperationException($"{reason.Sender}: {reason}");
 

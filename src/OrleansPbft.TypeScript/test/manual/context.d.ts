@@ -1,5 +1,5 @@
 // The variables that the manual's examples use without declaring them.
-import type { Cluster, Grain, GrainsOf, Signer, SigningClient } from 'orleanspbft';
+import type { Cluster, Grain, GrainsOf, Sealer, Signer, SigningClient } from 'orleanspbft';
 import type { components as Components, paths } from './api.js';
 
 declare global {
@@ -12,7 +12,9 @@ declare global {
   const der: ArrayBuffer;
   const message: MessageEvent<string>;
   const payments: Map<string, unknown>;
+  const pdf: Blob;
   const pem: string;
+  const sealer: Sealer;
   const signer: Signer;
   const tender: Grain<GrainsOf<paths>['Tender']>;
   const text: string;

@@ -197,6 +197,18 @@ public sealed class FileTests
     }
 
     [Fact]
+    [Trait("Category", "Nightly")]
+    public async Task A_deleted_grain_releases_a_thousand_files()
+    {
+        for (var i = 0; i < 1000; i++)
+            await Binder.Attach(await UploadAsync(1));
+
+        await Binder.Close();
+
+        Assert.Empty(_tester.Values.Keys(FileStore.Prefix));
+    }
+
+    [Fact]
     public async Task The_removal_of_a_type_deletes_its_files()
     {
         await Binder.Attach(await UploadAsync(10));

@@ -2,12 +2,14 @@
 // The test is the role authority: it answers each line that this program prints.
 import {
   Cluster,
+  FileUpload,
   type GrainsOf,
   HttpRelay,
   Sealer,
   SealingKey,
   Signer,
   SigningClient,
+  downloadFile,
   verifyHistoryProof,
 } from '../../../../src/OrleansPbft.TypeScript/dist/index.js';
 import type { paths } from './api.js';
@@ -110,6 +112,11 @@ await rejects(vault.call('Confide', { note: { text: 'secret' } }), { name: 'Seal
 const note = await sealer.seal({ text: 'from TypeScript' }, { grain: 'OrderDesk', key: 'vault', readers: ['bank'] });
 const key = await SealingKey.fromPem(process.getBuiltinModule('node:fs').readFileSync(process.argv[3], 'utf8'));
 deepEqual((await key.open((await vault.call('Confide', { note })).value!)).value, { text: 'from .NET' });
+
+// So does a file, whose download becomes an upload.
+const direct = new SigningClient({ cluster, signer, relay: silo, lifetimeSeconds: 280 });
+const upload = await FileUpload.create(sealer, { grain: 'OrderDesk', key: 'vault', readers: ['bank'] });
+console.log(`file ${await upload.send(direct, downloadFile(direct, process.argv[4], { key }))}`);
 
 const withheld = await desk.sign('Renumber', { by: 2 });
 await ask('revoke');
