@@ -103,7 +103,7 @@ internal static class FileCommands
     {
         try
         {
-            var parts = SecretFile.ReadText(path).Split(' ', 2);
+            var parts = SecretFile.ReadText(path, TextKind.SealingKeys).Split(' ', 2);
             var upload = FileUpload.Import(parts[^1]);
             return parts[0] == purpose ? upload : null;
         }

@@ -24,6 +24,7 @@ public sealed partial class LayerTests
         ("Schemas", ""),
         ("Events", ""),
         ("Outbox", ""),
+        ("Files", ""),
         ("Migrations", ""),
         ("Holds", ""),
         ("Indexes", "Holds Migrations States"),

@@ -302,7 +302,7 @@ internal sealed record GrainCall(
         if (operation is [>= 0x80, ..])
             operation = operation[1..]; // skips the byte that addresses the service
         if (FileOperation.Matches(operation))
-            return nameof(FileOperation).GetHashCode(StringComparison.Ordinal); // so that slow transfers pause no user
+            return nameof(FileOperation).GetHashCode(StringComparison.Ordinal); // transfers take turns with users
         if (SignedCall.IsToken(operation))
             return SignedCall.PeekSigner(operation) is { } signer
                 ? signer.ToString().GetHashCode(StringComparison.Ordinal)

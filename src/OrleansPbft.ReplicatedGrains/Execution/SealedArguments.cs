@@ -15,7 +15,7 @@ internal static class SealedArguments
         if (!transaction.Format.HasSealing)
             throw new CodecException($"is sealed. {NeedsVersion}");
         GrainMeter.Charge(GrainPrices.StepsPerToken);
-        if (!IsKeyOfCaller(transaction, value.Signer))
+        if (!IsKeyOf(transaction.Caller, value.Signer, transaction.Members))
             throw new CodecException(
                 "was sealed by another key than the caller's. Only its sender can send a sealed value."
             );
@@ -31,11 +31,11 @@ internal static class SealedArguments
             );
     }
 
-    public static bool IsKeyOfCaller(GrainTransaction transaction, PublicKey key)
+    public static bool IsKeyOf(ClientId? client, PublicKey key, MemberKeys members)
     {
-        if (key.ClientId == transaction.Caller)
+        if (key.ClientId == client)
             return true;
-        if (transaction is not { Members.Keys.IsEmpty: true, Caller: { } caller })
+        if (!members.Keys.IsEmpty || client is not { } caller)
             return false;
         using var standIn = CreateStandIn(caller);
         return key == standIn.PublicKey;

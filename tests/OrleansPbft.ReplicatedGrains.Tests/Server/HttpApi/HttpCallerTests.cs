@@ -226,6 +226,7 @@ public sealed partial class HttpCallerTests(CallerEchoSilo silo) : IClassFixture
                 "POST /v1/grains/{grain}/history/proof",
                 "POST /v1/grains/{grain}/{method}",
                 "POST /v1/relay",
+                "POST /v1/relay/files",
             ],
             reached
         );
