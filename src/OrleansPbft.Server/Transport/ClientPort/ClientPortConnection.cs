@@ -50,6 +50,7 @@ internal sealed class ClientPortConnection(
     private ReplicaSet _lastTo; // the replicas that got _lastEnvelope
     private MessageKind _lastKind;
     private Task? _pause; // must end before the next frame is read
+    private ActivityContext _trace; // of the next frame
     private int _frames; // frames handled since this connection last yielded its thread
     private int _rejects;
 
@@ -264,7 +265,11 @@ internal sealed class ClientPortConnection(
         while (_frames < FramesPerTurn)
         {
             _frames++;
-            LinkNotice.TryReadTrace(ref frames, out var trace);
+            if (LinkNotice.TryReadTrace(ref frames, out var trace))
+                _trace = trace;
+            if (frames.Remaining == 0 && frames.Position > 0)
+                break; // the traced frame did not fit into this message
+            (trace, _trace) = (_trace, default);
             var reason = LinkFrame.TryRead(
                 ref frames,
                 _limits.Replicas,
