@@ -51,7 +51,12 @@ public sealed class FrozenHarbourTests : IDisposable
 
         // Only an import writes the silos' keys, and no recorded cluster began with one. No release has the others.
         Assert.Equal(
-            [GrainRows.SealingKeys, SiloKeys.RowKey, OwnerIndex.Prefix, .. FileStore.Rows.Select(static kind => kind.Prefix)],
+            [
+                GrainRows.SealingKeys,
+                SiloKeys.RowKey,
+                OwnerIndex.Prefix,
+                .. FileStore.Rows.Select(static kind => kind.Prefix),
+            ],
             GrainRows.All.Except(recorded).Select(static kind => kind!.Prefix)
         );
     }

@@ -68,7 +68,12 @@ internal sealed class FileTransfer(RunningCall call, ClientId client, FileOperat
         var key = header.Key is { } json ? SealedEnvelope.FromJson(json) : null;
         if (
             header.Key is not null
-            && (key is null || !SealedArguments.IsKeyOf(operation.Sender, key.Signer, call.Runner.Settings.Members) || key.Grain != header.Grain || !key.HasValidSignature())
+            && (
+                key is null
+                || !SealedArguments.IsKeyOf(operation.Sender, key.Signer, call.Runner.Settings.Members)
+                || key.Grain != header.Grain
+                || !key.HasValidSignature()
+            )
         )
             throw new OperationRejectedException(
                 "The file's key is damaged, or its uploader has not sealed it for this grain."

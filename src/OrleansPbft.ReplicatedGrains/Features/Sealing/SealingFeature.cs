@@ -40,7 +40,10 @@ internal sealed class SealingFeature : CheckedFeature
                 $"Only the authority of the domain {domain} may publish its sealing key. Check the domain, and use the authority's key."
             );
         GrainMeter.Charge(GrainPrices.StepsPerSignature + GrainPrices.StepsPerPublicKey);
-        if (published.Verify() is not var (_, authority) || !SealedArguments.IsKeyOf(transaction.Caller, authority, transaction.Members))
+        if (
+            published.Verify() is not var (_, authority)
+            || !SealedArguments.IsKeyOf(transaction.Caller, authority, transaction.Members)
+        )
             throw new OperationRejectedException("The sealing key is malformed, or the caller has not signed it.");
         if (published.Version != version + 1)
             throw new OperationRejectedException(
