@@ -1,6 +1,3 @@
-using System.Text;
-using OrleansPbft.Storage;
-
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>grains upload and grains download: transfer files.</summary>

@@ -1,5 +1,3 @@
-using System.Text.Json;
-
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>grains: reads the keys, states and events of replicated grains, as far as their classes allow it.</summary>

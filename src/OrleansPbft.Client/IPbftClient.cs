@@ -1,5 +1,3 @@
-using OrleansPbft.Client;
-
 namespace OrleansPbft;
 
 /// <summary>

@@ -1,5 +1,3 @@
-using OrleansPbft.ReplicatedGrains;
-
 namespace OrleansPbft;
 
 /// <summary>Begins the uploads of files (see <c>pbft docs secrets files</c>).</summary>

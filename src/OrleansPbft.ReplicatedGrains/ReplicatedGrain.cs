@@ -1,7 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
-using Orleans.Concurrency;
-using OrleansPbft.Gateway;
-using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Testing;
 
 namespace OrleansPbft;

@@ -1,6 +1,3 @@
-using System.Diagnostics;
-using System.Text;
-
 namespace OrleansPbft.Circles;
 
 /// <summary>Seals the calls of one participant into submissions, and hands out their results. Thread-safe.</summary>

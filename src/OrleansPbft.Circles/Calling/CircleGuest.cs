@@ -1,5 +1,3 @@
-using OrleansPbft.Circles;
-
 namespace OrleansPbft;
 
 /// <summary>Lets a guest of a circle, such as a regulator, call the private methods of its roles. It learns only their results.</summary>

@@ -1,5 +1,3 @@
-using System.Text;
-
 namespace OrleansPbft.Circles;
 
 /// <summary>A private call that a host is about to run.</summary>

@@ -1,7 +1,3 @@
-using System.Security.Cryptography;
-using System.Text.Json;
-using OrleansPbft.Client;
-
 namespace OrleansPbft;
 
 /// <summary>Downloads files (see <c>pbft docs secrets files</c>).</summary>

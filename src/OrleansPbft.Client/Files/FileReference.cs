@@ -1,8 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
-using System.Globalization;
-using System.Text.Json;
-using System.Text.Json.Serialization;
-
 namespace OrleansPbft;
 
 /// <summary>Names an uploaded file, and fixes its content. It has no key, and grains can store it (see <c>pbft docs secrets files</c>).</summary>

@@ -1,7 +1,3 @@
-using System.Security.Cryptography;
-using System.Text.Json;
-using OrleansPbft.Client;
-
 namespace OrleansPbft;
 
 /// <summary>The upload of one file, for one grain and its readers. If it is interrupted, send the same file with it again.</summary>

@@ -1,7 +1,4 @@
 using System.Net.Mime;
-using System.Text;
-using System.Text.Json;
-using OrleansPbft.Client;
 
 namespace OrleansPbft;
 

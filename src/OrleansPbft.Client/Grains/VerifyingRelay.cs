@@ -1,7 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
-using System.Security.Cryptography;
-using System.Text;
-
 namespace OrleansPbft.Client;
 
 /// <summary>Submits a signer's tokens, and returns only their verified results.</summary>

@@ -1,5 +1,3 @@
-using System.Globalization;
-
 namespace OrleansPbft.GrainStore;
 
 /// <summary>What the replicas know of a file, beside its chunks.</summary>

@@ -1,9 +1,3 @@
-using System.Security.Cryptography;
-using System.Text;
-using System.Text.Json;
-using OrleansPbft.ReplicatedGrains;
-using OrleansPbft.Security;
-
 namespace OrleansPbft;
 
 /// <summary>

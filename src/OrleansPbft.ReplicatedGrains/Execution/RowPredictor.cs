@@ -1,5 +1,3 @@
-using System.Text;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>A row that a call will probably look up.</summary>

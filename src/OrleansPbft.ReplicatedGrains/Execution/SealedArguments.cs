@@ -1,6 +1,3 @@
-using System.Security.Cryptography;
-using System.Text;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Checks each sealed value that enters the grains. They cannot make one, so a stored value needs no check.</summary>

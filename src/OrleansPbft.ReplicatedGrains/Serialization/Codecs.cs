@@ -1,9 +1,3 @@
-using System.Collections.Concurrent;
-using System.Collections.Immutable;
-using System.Reflection;
-using System.Runtime.CompilerServices;
-using System.Text.Json.Serialization;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Chooses the codec of each type that the grains of one assembly use. Thread-safe.</summary>

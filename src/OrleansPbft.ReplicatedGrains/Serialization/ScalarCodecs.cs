@@ -1,15 +1,3 @@
-using System.Buffers;
-using System.Buffers.Text;
-using System.Globalization;
-using System.Numerics;
-using System.Reflection;
-using System.Runtime.CompilerServices;
-using System.Text;
-using System.Text.Json;
-using System.Text.Json.Serialization;
-using MessagePack;
-using OrleansPbft.ReplicatedGrains.CompilerServices;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>An immutable value that has a text. By default, the value is written as a string with that text.</summary>

@@ -1,11 +1,3 @@
-using System.Runtime.CompilerServices;
-using System.Security.Cryptography;
-using System.Text;
-using System.Text.Json;
-using Microsoft.Extensions.DependencyInjection;
-using OrleansPbft.ReplicatedGrains;
-using OrleansPbft.Security;
-
 namespace OrleansPbft.Testing;
 
 /// <summary>

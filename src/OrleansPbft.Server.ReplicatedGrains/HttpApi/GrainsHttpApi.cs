@@ -1,9 +1,4 @@
 using System.Text.Json.Serialization;
-using Microsoft.OpenApi;
-using OrleansPbft.Admin;
-using OrleansPbft.AspNetCore;
-using OrleansPbft.Client;
-using OrleansPbft.ReplicatedGrains;
 using static OrleansPbft.Server.ApiSchemas;
 
 namespace OrleansPbft.Server;
