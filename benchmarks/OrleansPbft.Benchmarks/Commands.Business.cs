@@ -162,7 +162,7 @@ internal static partial class Commands
 
     private static Command Sealed()
     {
-        var options = new ScheduleOptions(callers: 64, seconds: 4, warmUp: 12);
+        var options = new ScheduleOptions(callers: 64, seconds: 4, warmUp: 7);
         return Define(
             "sealed",
             "Calls with a value of 1 KiB that is sealed for two readers, compared with the same value in plain.",

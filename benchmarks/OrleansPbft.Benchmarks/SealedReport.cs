@@ -10,6 +10,8 @@ internal static class SealedReport
         using var cluster = new BusinessCluster(Checkout.Current, 7600);
         await cluster.StartAsync(BusinessCluster.DeployedLedgerMiB);
         WorkloadKind[] kinds = [WorkloadKind.Offer, WorkloadKind.OfferSealed];
+        // As in BusinessCluster.PrepareAsync, few callers get the code optimized that runs once for a batch.
+        await cluster.Load.RunAsync(CallsOf(WorkloadKind.Offer) with { Callers = 4, Duration = 7 * schedule.WarmUp });
         foreach (var kind in kinds)
             await cluster.Load.RunAsync(CallsOf(kind) with { Duration = schedule.WarmUp });
         var results = await Turns.TakeAsync(kinds, schedule.Rounds, async kind =>
