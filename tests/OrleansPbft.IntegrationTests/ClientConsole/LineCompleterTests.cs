@@ -14,10 +14,10 @@ public sealed class LineCompleterTests
     [InlineData("he", "help")]
     [InlineData("d", "delete demo docs doctor")]
     [InlineData("help sta", "status")]
-    [InlineData("help keys s", "show sign silo")]
+    [InlineData("help keys s", "sealing show sign silo")]
     [InlineData(
         "keys ",
-        "admin allow assemble client consent id identity init journal list member remove show sign silo token"
+        "admin allow assemble client consent id identity init journal list member remove sealing show sign silo token"
     )]
     [InlineData("cluster ", "import journal list recover rehearse start stop upgrade")]
     [InlineData("cluster journal inspect --kin", "--kind")]

@@ -74,7 +74,7 @@ public sealed class SecrecyTests : IAsyncLifetime
         await ConsoleRun.OfAsync("backup", "export", PathOf("backup.pbft"), "--out", PathOf("export.jsonl")).Says();
         await StopAsync();
 
-        Assert.Contains("Dossier", _eavesdropper.Spans, StringComparison.Ordinal);
+        Assert.Contains("ClientGrain", _eavesdropper.Spans, StringComparison.Ordinal);
         Assert.Empty(FindAll(_secret));
         Assert.Equal(
             ["replica 0", "replica 1", "replica 2", "replica 3", "backup", "export", "logs", "traces", "HTTP"],
@@ -106,27 +106,6 @@ public sealed class SecrecyTests : IAsyncLifetime
         await FileAsync("--seal-for", "shop").Says("2");
         await RunAsync("ada", "call", "Dossier", "7", "Findings", "--open-with", PathOf("shop.sealing"))
             .Says("\"cost\":1.5", "\"cost\":2");
-    }
-
-    [Fact]
-    public void A_marker_is_found_in_each_form()
-    {
-        foreach (var offset in Enumerable.Range(0, 3))
-        {
-            byte[] bytes = [.. new byte[offset], .. _secret.Bytes, 1];
-            var base64 = Convert.ToBase64String(bytes);
-            string[] forms =
-            [
-                Convert.ToHexString(bytes),
-                Convert.ToHexStringLower(bytes),
-                base64,
-                System.Buffers.Text.Base64Url.EncodeToString(Encoding.ASCII.GetBytes($"x{base64}")),
-            ];
-            Assert.All(forms, form => Assert.NotNull(_secret.FindIn(form)));
-            Assert.All(forms, static form => Assert.Null(new Marker().FindIn(form)));
-        }
-
-        Assert.NotNull(_secret.FindIn(Encoding.Unicode.GetBytes(_secret.Text)));
     }
 
     private async Task SendFromDotNetAsync(IDossier dossier)
@@ -337,4 +316,29 @@ public sealed class SecrecyTests : IAsyncLifetime
     }
 
     private string PathOf(string name) => Path.Combine(_folder.FullName, name);
+}
+
+public sealed class MarkerTests
+{
+    [Fact]
+    public void A_marker_is_found_in_each_form()
+    {
+        var marker = new Marker();
+        foreach (var offset in Enumerable.Range(0, 3))
+        {
+            byte[] bytes = [.. new byte[offset], .. marker.Bytes, 1];
+            var base64 = Convert.ToBase64String(bytes);
+            string[] forms =
+            [
+                Convert.ToHexString(bytes),
+                Convert.ToHexStringLower(bytes),
+                base64,
+                System.Buffers.Text.Base64Url.EncodeToString(Encoding.ASCII.GetBytes($"x{base64}")),
+            ];
+            Assert.All(forms, form => Assert.NotNull(marker.FindIn(form)));
+            Assert.All(forms, static form => Assert.Null(new Marker().FindIn(form)));
+        }
+
+        Assert.NotNull(marker.FindIn(Encoding.Unicode.GetBytes(marker.Text)));
+    }
 }
