@@ -14,10 +14,11 @@ public interface IOffer : IReplicatedGrain, IGrainWithIntegerKey
 
 public sealed class Offer : ReplicatedGrain, IOffer
 {
-    private string? _terms;
     private Sealed<string>? _sealed;
 
-    public async Task Store(string terms) => _terms = terms;
+    public string? Terms { get; private set; }
+
+    public async Task Store(string terms) => Terms = terms;
 
     public async Task StoreSealed(Sealed<string> terms) => _sealed = terms;
 

@@ -14,7 +14,7 @@ internal sealed class SealedCodec<T> : Codec<Sealed<T>>, ISealedCodec
     private static readonly BytesCodec Binary = new();
 
     /// <summary>Sender and reader share only the secret's type, so its derived classes must be in its assembly.</summary>
-    public static Codec Content => field ??= Codecs.For(HomeOf(typeof(T)).Assembly).Of(typeof(T));
+    public static Codec Content => field ??= Codecs.For(HomeOf(typeof(T)).Assembly).Of<T>();
 
     Codec ISealedCodec.Content => Content;
 

@@ -4,6 +4,7 @@ namespace OrleansPbft.Security;
 
 /// <summary>Encrypts for one reader with HPKE (RFC 9180) in base mode, which authenticates no sender. Thread-safe.</summary>
 /// <remarks>Keep the object, because importing a key is slow.</remarks>
+[SuppressMessage("Design", "CA1001", Justification = "Any thread may still use a cached key, and it has no secret.")]
 internal sealed class HpkePublicKey(PublicKey key)
 {
     /// <summary>A message is this much longer than its plaintext: the encapsulated key, and the tag.</summary>
