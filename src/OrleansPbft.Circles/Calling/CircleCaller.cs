@@ -10,7 +10,7 @@ internal sealed class CircleCaller(CircleChannel channel, Func<Keyring> keyring,
     /// <summary>With its padding, a submission of this size stays within <see cref="CircleLimits.MaxMessageBytes"/>.</summary>
     public const int MaxCallBytes = 168 << 10;
 
-    private const int MaxRequests = 256;
+    private const int MaxRequests = 128; // so that the outcome of small calls is one part
     private const int MaxQueued = 16_384;
     private const int SharedBytes = 64 << 10; // so that a view can bring the calls
     private const int MaxAdmitted = CircleLimits.MaxWaitingPerKey / 2; // leaves room for another process with the key

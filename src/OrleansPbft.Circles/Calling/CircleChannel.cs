@@ -13,6 +13,7 @@ internal sealed class CircleChannel(IPbftClient cluster, string circle)
     private readonly ConcurrentDictionary<long, Bytes> _calls = [];
     private readonly Lock _gate = new();
     private volatile QueueView? _view;
+    private volatile Task _lastWrite = Task.CompletedTask;
     private (Task Ended, long Signal)? _poll;
 
     /// <summary>Is raised when a view has arrived.</summary>
@@ -37,16 +38,17 @@ internal sealed class CircleChannel(IPbftClient cluster, string circle)
             cancellationToken
         );
 
-    public async Task<Admission> SubmitAsync(Signed submission, CancellationToken cancellationToken)
+    public Task<Admission> SubmitAsync(Signed submission, CancellationToken cancellationToken)
     {
         var encoded = submission.Encode();
-        var admission = Decode<Admission>(
-            await WriteAsync(CallOf(nameof(ICircle.Submit), encoded, After), cancellationToken)
-        );
-        if (admission.Status == AdmissionStatus.Admitted && CallsAfter != long.MaxValue)
-            _calls[admission.Number] = encoded;
-        Offer(admission.View, readAfter: null);
-        return admission;
+        return WriteAsync<Admission>(CallOf(nameof(ICircle.Submit), encoded, After), ViewOf, cancellationToken);
+
+        QueueView ViewOf(Admission admission)
+        {
+            if (admission.Status == AdmissionStatus.Admitted && CallsAfter != long.MaxValue)
+                _calls[admission.Number] = encoded;
+            return admission.View;
+        }
     }
 
     public Task ConfirmAsync(Signed vote, Part? part, CancellationToken cancellationToken) =>
@@ -114,7 +116,10 @@ internal sealed class CircleChannel(IPbftClient cluster, string circle)
 
         _poll = null;
         await ended;
-        // The answer to a write of this participant may have brought the news already.
+        // The news is often a write of this participant, whose answer brings a view.
+        await _lastWrite
+            .WaitAsync(RefreshInterval, cancellationToken)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (
             (View?.State.Signal ?? 0) == signal
             && ((await ReadViewAsync(cancellationToken))?.State.Signal ?? 0) == signal
@@ -133,11 +138,23 @@ internal sealed class CircleChannel(IPbftClient cluster, string circle)
             Array.ConvertAll(arguments, static argument => new GrainArgument(null, ServiceJson.Encode(argument)))
         );
 
-    private async Task<byte[]> WriteAsync(GrainCall call, CancellationToken cancellationToken) =>
-        BytesOf((await _grains.SubmitAsync([call.Encode()], cancellationToken)).Results[0]);
+    private Task<T> WriteAsync<T>(GrainCall call, Func<T, QueueView> viewOf, CancellationToken cancellationToken)
+        where T : IStoredRecord<T>
+    {
+        var write = SendAsync();
+        _lastWrite = write;
+        return write;
 
-    private async Task ChangeAsync(GrainCall call, CancellationToken cancellationToken) =>
-        Offer(Decode<QueueView>(await WriteAsync(call, cancellationToken)), readAfter: null);
+        async Task<T> SendAsync()
+        {
+            var answer = Decode<T>(BytesOf((await _grains.SubmitAsync([call.Encode()], cancellationToken)).Results[0]));
+            Offer(viewOf(answer), readAfter: null);
+            return answer;
+        }
+    }
+
+    private Task<QueueView> ChangeAsync(GrainCall call, CancellationToken cancellationToken) =>
+        WriteAsync<QueueView>(call, static view => view, cancellationToken);
 
     private async Task<byte[]> ReadAsync(string method, object[] arguments, CancellationToken cancellationToken)
     {

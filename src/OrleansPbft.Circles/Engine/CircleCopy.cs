@@ -12,6 +12,7 @@ internal sealed record Position(Digest Charter, Head Head, Summary Summary) : IA
 }
 
 /// <summary>A call that was running when its host's process ended.</summary>
+/// <param name="Call">Its position; -1 for an entry's first crash, which blames no call, because any may be running when a host is killed.</param>
 internal sealed record Crash(Digest Content, int Call) : IArrayRecord<Crash>
 {
     public static Crash Map(ref RecordCodec c, Crash? r) =>

@@ -74,9 +74,12 @@ internal sealed class Confirmer(CircleChannel channel, TimeProvider time)
             if (!slot.Ballots.Contains(new(tried.Voter.Name, vote.Basis, vote.Outcome)))
             {
                 var signed = channel.Sign(tried.Voter.Keys, tried.Voter.Charter.Terms, vote);
+                // The submitter usually votes first, and the cluster takes the part only from the vote that decides.
+                var isEarly =
+                    slot.Entry.Submitter == tried.Voter.Name && CountVotes(slot, tried) + 1 < state.Voters.Needed;
                 yield return channel.ConfirmAsync(
                     signed,
-                    tried.MayTravelWithVote ? outcome[0] : null,
+                    tried.MayTravelWithVote && !isEarly ? outcome[0] : null,
                     cancellationToken
                 );
             }

@@ -330,12 +330,9 @@ internal sealed class Follower(
 
     private async Task<TriedEntry> TryEntryAsync(Slot slot, Signed signed, Seat seat, Position before)
     {
-        // Any call may be running when its host is killed, so only a second crash counts.
         HashSet<int> unfinished =
         [
-            .. from crashes in copy.Marks.Crashes.CountBy(static crash => crash)
-            where crashes.Key.Content == slot.Entry.Content && crashes.Value > 1
-            select crashes.Key.Call,
+            .. from crash in copy.Marks.Crashes where crash.Content == slot.Entry.Content select crash.Call,
         ];
         while (true)
         {

@@ -99,10 +99,12 @@ internal sealed class Overlay(SettledRows rows, Seat seat, GrainClasses classes,
         var basis = before.Head.BasisOf(slot);
         var batch = new Batch(entry, cipher.SeedOf(basis), unfinished, before.Head.Failures)
         {
+            HasCrashed = Array.Exists(copy.Marks.Crashes, crash => crash.Content == entry.Content),
             IsOfGuest = seat.Charter.Terms.Find(signed.Key)?.IsParty != true,
             Summary = before.Summary with { Number = entry.Number, Time = Math.Max(entry.Time, before.Summary.Time) },
         };
 
+        copy.MarkRunning(new(entry.Content, Call: -1));
         var start = service.State.Save();
         if (before.Summary.Number == 0)
             _settings.Enrol(service.Values);
@@ -198,7 +200,8 @@ internal sealed class Overlay(SettledRows rows, Seat seat, GrainClasses classes,
     )
     {
         using var span = OnCall?.Invoke(new(batch.Entry.Number, batch.Entry.Submitter, request.TraceParent, operation));
-        copy.MarkRunning(new(batch.Entry.Content, context.Position));
+        if (batch.HasCrashed)
+            copy.MarkRunning(new(batch.Entry.Content, context.Position));
         var tried = Thread.Call(context.Position, () => _runner!.Run(operation.Span, context, monitor: null));
         var changed = tried.Changes.Sum(static change => (long)change.After.Encoded.Length);
         if (changed > MaxChangedBytesOfCall)
@@ -263,6 +266,9 @@ internal sealed class Overlay(SettledRows rows, Seat seat, GrainClasses classes,
     private sealed record Batch(Entry Entry, Digest Seed, IReadOnlySet<int> Unfinished, long Failures)
     {
         public ClientId Client { get; } = CircleClient.IdOf(Entry.Submitter);
+
+        /// <summary>True if a host has ended in this entry before. Only then is each call marked, which takes time.</summary>
+        public required bool HasCrashed { get; init; }
 
         public required bool IsOfGuest { get; init; }
 

@@ -73,7 +73,7 @@ public sealed class CircleCallTests
         using var circle = new TestCircle();
         await circle.SettleAsync();
         var agreement = circle.Alpha.Client.GetGrain<IAgreement>("a");
-        var calls = Task.WhenAll(Enumerable.Range(0, 600).Select(_ => agreement.Charge(1)));
+        var calls = Task.WhenAll(Enumerable.Range(0, 300).Select(_ => agreement.Charge(1)));
 
         while (await circle.Alpha.StepAsync(Cancelled)) { }
         var ahead = circle.Alpha.Status.Queue!;
@@ -81,7 +81,7 @@ public sealed class CircleCallTests
 
         Assert.Equal((0, 3, 3), (ahead.Settled, ahead.Waiting, ahead.Parties[0].LastVoted));
         Assert.Equal(3, circle.Beta.Status.Queue!.Settled);
-        Assert.Equal(Enumerable.Range(1, 600).Select(static total => (long)total), await circle.RunAsync(calls));
+        Assert.Equal(Enumerable.Range(1, 300).Select(static total => (long)total), await circle.RunAsync(calls));
     }
 
     [Fact]
