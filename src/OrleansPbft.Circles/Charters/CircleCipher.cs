@@ -1,4 +1,5 @@
 using System.Buffers.Text;
+using System.Collections.Concurrent;
 using System.Runtime.Intrinsics;
 
 namespace OrleansPbft.Circles;
@@ -32,18 +33,20 @@ internal sealed class CircleCipher(byte[] secret)
     private const int NameBytes = 24;
     private const int SmallRowStep = 64;
 
-    private readonly byte[] _names = Derive(secret, "names");
-    private readonly byte[] _sums = Derive(secret, "sums");
+    private readonly IncrementalHash _names = HmacOf(Derive(secret, "names"));
+    private readonly IncrementalHash _sums = HmacOf(Derive(secret, "sums"));
     private readonly byte[] _seeds = Derive(secret, "seeds");
     private readonly Siv _rows = new(Derive(secret, "rows"));
     private readonly Siv _summaries = new(Derive(secret, "summaries"));
+    private readonly ConcurrentDictionary<string, byte[]> _callKeys = [];
 
     public byte[] Secret => secret;
 
     public string Commitment => Convert.ToHexStringLower(Derive(secret, "commitment"));
 
     /// <summary>The key of a participant's <see cref="CallCipher"/>.</summary>
-    public byte[] KeyOf(string participant) => Derive(secret, $"participant {participant}");
+    public byte[] KeyOf(string participant) =>
+        _callKeys.GetOrAdd(participant, name => Derive(secret, $"participant {name}"));
 
     /// <summary>The cluster's seed is public, so grains get this one.</summary>
     public Digest SeedOf(Digest basis) => new(HMACSHA256.HashData(_seeds, basis.ToArray()));
@@ -56,7 +59,7 @@ internal sealed class CircleCipher(byte[] secret)
         Span<byte> bytes = stackalloc byte[Digest.Bytes];
         sum.CopyTo(bytes);
         var before = Vector256.Create<byte>(bytes);
-        HMACSHA256.HashData(_sums, row.Encoded, bytes);
+        Hash(_sums, row.Encoded, bytes);
         (before ^ Vector256.Create<byte>(bytes)).CopyTo(bytes);
         return new(bytes);
     }
@@ -66,7 +69,7 @@ internal sealed class CircleCipher(byte[] secret)
     /// <remarks>The row's version is inside, so a value that comes back has another ciphertext.</remarks>
     public Cell Seal(Row row)
     {
-        var name = Base64Url.EncodeToUtf8(HMACSHA256.HashData(_names, row.KeySpan).AsSpan(..NameBytes));
+        var name = Base64Url.EncodeToUtf8(Hash(_names, row.KeySpan, stackalloc byte[Digest.Bytes])[..NameBytes]);
         var length = row.Encoded.Length;
         var padded = new byte[
             length > Padding.MinBytes ? Padding.Of(length) : (length + SmallRowStep - 1) & -SmallRowStep
@@ -113,6 +116,18 @@ internal sealed class CircleCipher(byte[] secret)
         new(
             $"The cluster's copy of the circle {what}. An import may have been edited, or more than f replicas lie. This host keeps its own copy."
         );
+
+    /// <summary>Keying an HMAC takes several times as long as hashing a row.</summary>
+    private static IncrementalHash HmacOf(byte[] key) => IncrementalHash.CreateHMAC(HashAlgorithmName.SHA256, key);
+
+    private static Span<byte> Hash(IncrementalHash hmac, ReadOnlySpan<byte> bytes, Span<byte> result)
+    {
+        lock (hmac)
+        {
+            hmac.AppendData(bytes);
+            return result[..hmac.GetHashAndReset(result)];
+        }
+    }
 
     private static byte[] Derive(byte[] secret, string purpose) =>
         HKDF.DeriveKey(
