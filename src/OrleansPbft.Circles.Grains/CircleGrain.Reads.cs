@@ -72,7 +72,7 @@ internal sealed partial class CircleGrain
     }
 
     /// <summary>Each signal has its own topic, so that a replica which lags does not end a poll by catching up.</summary>
-    private string TopicOf(long signal) => $"~circle/{Key}/{signal}";
+    private string TopicOf(long signal) => $"circle/{Key}/{signal}";
 
     /// <param name="after">Negative for the head.</param>
     private QueueView ViewOf(long after)

@@ -11,7 +11,8 @@ public sealed partial class RowKindTests
     public void Each_prefix_is_spelled_once_in_the_product_and_has_a_kind()
     {
         // These name logs and subjects of histories, and so are only a later part of keys. Inherited keys are in another table.
-        string[] names = ["~changes", "~inherited/", "~names", "~observers", "~stream:"];
+        // No disclosed value outlasts its call.
+        string[] names = ["~changes", "~disclosed/", "~inherited/", "~names", "~observers", "~stream:"];
         string[] folders = ["src", "client"];
 
         var spelled = folders

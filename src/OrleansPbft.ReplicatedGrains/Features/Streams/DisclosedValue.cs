@@ -12,6 +12,8 @@ internal sealed record DisclosedValue(string Name, string Json) : IArrayRecord<D
     private const int MaxNameChars = 200;
     private const string Prefix = "~disclosed/";
 
+    private static readonly byte[] PrefixBytes = Encoding.UTF8.GetBytes(Prefix);
+
     public bool IsWithinLimits => Name.Length <= MaxNameChars && Encoding.UTF8.GetByteCount(Json) <= MaxBytes;
 
     public static DisclosedValue Map(ref RecordCodec c, DisclosedValue? r) =>
@@ -36,7 +38,7 @@ internal sealed record DisclosedValue(string Name, string Json) : IArrayRecord<D
 
     /// <summary>Removes the rows that a call has written, and returns their values.</summary>
     public static DisclosedValue[] Take(ServiceState state, RowChange[] changes) =>
-        Array.Exists(changes, static change => change.After.KeySpan.StartsWith("~disclosed/"u8)) ? Take(state) : [];
+        Array.Exists(changes, static change => change.After.KeySpan.StartsWith(PrefixBytes)) ? Take(state) : [];
 
     public static DisclosedValue[] Peek(ServiceState state) =>
         [.. state.Range(DisclosedValue.Format, Prefix).Select(static row => row.Value)];
