@@ -1,3 +1,4 @@
+using System.Numerics;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.ClientConsole.Tables;
@@ -9,6 +10,12 @@ internal sealed record TableRow(long Line, long Number, Cell[][] Rows, GrainCall
 {
     /// <summary>The <see cref="RowProgress.SentAt"/> of the attempt that a file of rejected rows lists as in doubt.</summary>
     public long? InDoubtSince { get; init; }
+
+    /// <summary>The <see cref="RowOrigin.Place"/> of each of the <see cref="Rows"/>.</summary>
+    public int[] Places { get; init; } = [0];
+
+    /// <inheritdoc cref="RowProgress.Members"/>
+    public uint Members => Places.Aggregate(0u, static (sum, place) => BitOperations.Crc32C(sum, (uint)place)) >> 12;
 
     /// <summary>About how much memory it takes.</summary>
     public long Bytes =>
@@ -118,7 +125,7 @@ internal sealed class CallTable : IDisposable
     private List<string> FindProblems(ConsoleIo io, CancellationToken cancellationToken)
     {
         List<string> problems = [];
-        var (counts, previous) = (new long[Map.Columns.Length + 1], 0L);
+        var (counts, previous) = (new long[Map.Columns.Length + 1], (0L, 0));
         Count = 0;
         foreach (var (line, number, cells) in _finder.Read((line, problem) => Report(line, [], -1, problem)))
         {
@@ -127,13 +134,11 @@ internal sealed class CallTable : IDisposable
                 io.ShowProgress($"checking: {Count:N0} rows");
             var row = ToRow(line, number, cells, (position, problem) => Report(line, cells, position, problem));
             // The order shows, without a list of all rows, that no row is there twice.
-            if (
-                Map.Origin >= 0
-                && row is not null
-                && (row.Number < previous || (row.Number == previous && _batches is null))
-            )
+            if (Map.Origin < 0 || row is null)
+                continue;
+            if ((row.Number, row.Places[0]).CompareTo(previous) <= 0)
                 Report(line, cells, Map.Origin, "is out of order, or there twice. Sort the rows by this column.");
-            previous = row?.Number ?? previous;
+            previous = (row.Number, row.Places[0]);
         }
 
         if (counts.Sum() is > 0 and var all)
@@ -199,6 +204,7 @@ internal sealed class CallTable : IDisposable
             ? new(line, origin?.Number ?? number, [cells], new(_schema.Key, key, _method, [.. arguments]), bytes)
             {
                 InDoubtSince = origin?.InDoubtSince,
+                Places = [origin?.Place ?? 0],
             }
             : null;
 

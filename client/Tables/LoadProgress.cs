@@ -33,7 +33,8 @@ internal enum RowState : byte
 
 /// <param name="Attempt">Ends the call id. It grows only when the call with that id has failed for good.</param>
 /// <param name="SentAt">When the id was first sent, in Unix seconds.</param>
-internal readonly record struct RowProgress(RowState State, int Attempt, long SentAt = 0);
+/// <param name="Members">A checksum of 20 bits that tells which rows of its batch the call has; 0 without a batch.</param>
+internal readonly record struct RowProgress(RowState State, int Attempt, long SentAt = 0, uint Members = 0);
 
 /// <summary>The progress file of a load: a line of JSON, and then a record of 16 bytes for the load and for each row.</summary>
 /// <remarks>
@@ -47,6 +48,7 @@ internal sealed class LoadProgress : IDisposable
     private const int HeaderBytes = 4096;
     private const int RecordBytes = 16;
     private const int CheckedBytes = 12;
+    private const int MembersShift = 44; // above the state's 8 bits and the time's 36
 
     private readonly SafeFileHandle _file;
     private LoadRecord _load;
@@ -175,7 +177,8 @@ internal sealed class LoadProgress : IDisposable
         RowProgress progress = new(
             (RowState)record[0],
             BinaryPrimitives.ReadInt32LittleEndian(record[sizeof(long)..]),
-            head >> 8
+            (head & ((1L << MembersShift) - 1)) >> 8,
+            (uint)(head >>> MembersShift)
         );
         return Encode(row, progress, stackalloc byte[RecordBytes]).SequenceEqual(record) ? progress : throw Damaged();
     }
@@ -197,7 +200,7 @@ internal sealed class LoadProgress : IDisposable
 
     private static Span<byte> Encode(long row, RowProgress progress, Span<byte> room)
     {
-        var head = (progress.SentAt << 8) | (byte)progress.State;
+        var head = ((long)progress.Members << MembersShift) | (progress.SentAt << 8) | (byte)progress.State;
         var sum = BitOperations.Crc32C(BitOperations.Crc32C(uint.MaxValue, (ulong)row), (ulong)head);
         BinaryPrimitives.WriteInt64LittleEndian(room, head);
         BinaryPrimitives.WriteInt32LittleEndian(room[sizeof(long)..], progress.Attempt);

@@ -115,9 +115,9 @@ internal sealed partial class NumberParser(TableFormat format, ColumnForm form)
     )]
     private static partial Regex Grammar();
 
-    /// <summary>Splits a cell into its digits, and the signs that a spreadsheet shows around them.</summary>
+    /// <summary>Splits a cell into its digits, and the signs that a spreadsheet shows around them. The dot of Rs.500 is no decimal point.</summary>
     [GeneratedRegex(
-        @"^(?<open>\()?(?<sign>[+-])?(?<unit>[^0-9.,+()-]*)(?(open)|(?<open>\()?)(?<number>[+-]?[0-9.,](.*[0-9.,])?)(?<unit>[^0-9()+-]*)(?(open)\))(?<unit>[^0-9()+-]*)\z",
+        @"^(?<open>\()?(?<sign>[+-])?(?<unit>([^0-9.,+()-]|(?<=\p{L})\.)*)(?(open)|(?<open>\()?)(?<number>[+-]?[0-9.,](.*[0-9.,])?)(?<unit>[^0-9()+-]*)(?(open)\))(?<unit>[^0-9()+-]*)\z",
         RegexOptions.ExplicitCapture | RegexOptions.Singleline
     )]
     private static partial Regex Signs();

@@ -33,14 +33,15 @@ internal sealed class RejectedFile : IDisposable
         RowOrigin origin = new(
             _load,
             row.Number,
+            Place: 0,
             result.End == RowEnd.InDoubt ? result.Progress.SentAt : null,
             RowOrigin.DigestOf(row.Call.Key)
         );
-        foreach (var cells in row.Rows)
+        foreach (var (cells, place) in row.Rows.Zip(row.Places))
         {
             foreach (var position in _positions)
                 _writer.WriteProtected(cells.ElementAtOrDefault(position));
-            _writer.Write($"{origin}");
+            _writer.Write($"{origin with { Place = place }}");
             _writer.Write(result.Reason);
             _writer.EndRow();
         }

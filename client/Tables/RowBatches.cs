@@ -1,6 +1,6 @@
 namespace OrleansPbft.ClientConsole.Tables;
 
-/// <summary>Joins consecutive rows into the calls of a method that takes a list.</summary>
+/// <summary>Joins the rows of each key, in their order, into the calls of a method that takes a list.</summary>
 /// <remarks>
 /// A batch has the number of its first row, and one record in the <see cref="LoadProgress"/>. In a file of rejected
 /// rows, all its rows have that number, so a correction never moves a row into another call.
@@ -8,32 +8,48 @@ namespace OrleansPbft.ClientConsole.Tables;
 /// <param name="list">The parameter's name. In the call of a single row, it has one element without brackets.</param>
 internal sealed class RowBatches(string list, int maxRows, bool areRejected)
 {
+    /// <summary>How far a batch waits for more rows of its key. Each run of a load must make the same batches, so this is fixed.</summary>
+    private const int WindowBytes = 16 << 20;
+
+    /// <summary>Returns the batches in the order of their first rows.</summary>
     /// <exception cref="TableException">The corrected rows of a batch no longer fit into one call.</exception>
     public IEnumerable<TableRow> Join(IEnumerable<TableRow> rows, int maxRequestBytes)
     {
-        var (batch, bytes) = (new List<TableRow>(), 0);
+        Queue<List<TableRow>> window = [];
+        Dictionary<string, (List<TableRow> Rows, int Bytes)> open = new(StringComparer.Ordinal);
+        var windowBytes = 0L;
         foreach (var row in rows)
         {
-            var size = ElementOf(row).Length + 1;
-            var fits = batch is [var first, ..] && bytes + size <= maxRequestBytes && HasSameTarget(first, row);
-            var joins = areRejected ? row.Number == batch.FirstOrDefault()?.Number : fits && batch.Count < maxRows;
-            if (joins && !fits)
+            var (batch, bytes) = open.GetValueOrDefault(GroupOf(row));
+            bytes += ElementOf(row).Length + 1;
+            var fits = batch is not null && bytes <= maxRequestBytes && HasSameTarget(batch[0], row);
+            if (areRejected && batch is not null && !fits)
                 throw new TableException([
                     $"Line {row.Line} is in one batch with line {batch[0].Line}. Give both the same key and other arguments, and keep the batch within one request.",
                 ]);
-            if (!joins && batch is not [])
+            if (batch is null || !fits || (batch.Count == maxRows && !areRejected))
             {
-                yield return ToCall(batch);
-                batch.Clear();
+                window.Enqueue(batch = []);
+                bytes = row.RequestBytes;
             }
 
-            bytes = joins ? bytes + size : row.RequestBytes;
-            batch.Add(row);
+            batch.Add(areRejected ? row : row with { Places = [batch.Count + 1] });
+            open[GroupOf(row)] = (batch, bytes);
+            for (windowBytes += row.Bytes; windowBytes > WindowBytes && window.Count > 1; )
+            {
+                var oldest = window.Dequeue();
+                if (open[GroupOf(oldest[0])].Rows == oldest)
+                    open.Remove(GroupOf(oldest[0]));
+                windowBytes -= oldest.Sum(static one => one.Bytes);
+                yield return ToCall(oldest);
+            }
         }
 
-        if (batch is not [])
+        foreach (var batch in window)
             yield return ToCall(batch);
     }
+
+    private string GroupOf(TableRow row) => areRejected ? $"{row.Number}" : row.Call.Key;
 
     private ReadOnlyMemory<byte> ElementOf(TableRow row) => Array.Find(row.Call.Args, one => one.Name == list).Json;
 
@@ -61,6 +77,11 @@ internal sealed class RowBatches(string list, int maxRows, bool areRejected)
         {
             Args = [.. batch[0].Call.Args.Select(one => one.Name == list ? new(list, elements) : one)],
         };
-        return batch[0] with { Rows = [.. batch.SelectMany(static row => row.Rows)], Call = call };
+        return batch[0] with
+        {
+            Rows = [.. batch.SelectMany(static row => row.Rows)],
+            Places = [.. batch.SelectMany(static row => row.Places)],
+            Call = call,
+        };
     }
 }

@@ -20,6 +20,9 @@ internal sealed partial class SheetReader(WorkbookPart book, CancellationToken c
     private readonly bool _is1904 = book.Workbook?.WorkbookProperties?.Date1904?.Value == true;
     private long _textCount;
 
+    // A library that cannot calculate stores 0 for each formula, and asks the spreadsheet to calculate.
+    private readonly bool _isUncalculated = book.Workbook?.CalculationProperties?.FullCalculationOnLoad?.Value == true;
+
     /// <summary>Matches an escaped character of a text.</summary>
     [GeneratedRegex("_x[0-9A-Fa-f]{4}_")]
     private static partial Regex Escaped { get; }
@@ -29,10 +32,10 @@ internal sealed partial class SheetReader(WorkbookPart book, CancellationToken c
     private static partial Regex Literals { get; }
 
     /// <summary>Reads the cells that are not empty, in their order.</summary>
-    /// <param name="onMerge">Takes each range of merged cells, and its last line.</param>
+    /// <param name="onMerge">Takes each range of merged cells, with its first and last line.</param>
     public IEnumerable<(int Line, int Position, bool IsHidden, Cell Cell)> Read(
         WorksheetPart sheet,
-        Action<string, long> onMerge
+        Action<string, int, int> onMerge
     )
     {
         StoreSharedTexts();
@@ -40,7 +43,7 @@ internal sealed partial class SheetReader(WorkbookPart book, CancellationToken c
         foreach (var xml in ReadElements(sheet))
         {
             if (xml is { LocalName: "mergeCell", Depth: 2 } && xml["ref"] is { } range)
-                onMerge(range, ParseInt(range[(range.AsSpan().LastIndexOfAnyExceptInRange('0', '9') + 1)..]));
+                onMerge(range, LineOf(range.Split(':')[0]), LineOf(range));
             if (xml is { LocalName: "row", Depth: 2 })
                 (line, position, isHidden) = (
                     Advance(line, xml["r"] is { } row ? ParseInt(row) : null, MaxRows),
@@ -74,6 +77,9 @@ internal sealed partial class SheetReader(WorkbookPart book, CancellationToken c
     }
 
     private static int ParseInt(string text) => int.Parse(text, NumberStyles.None, CultureInfo.InvariantCulture);
+
+    private static int LineOf(string cell) =>
+        ParseInt(cell[(cell.AsSpan().LastIndexOfAnyExceptInRange('0', '9') + 1)..]);
 
     /// <summary>Reduces a number format to its kind, and to "%" or the zeros that it adds to a number.</summary>
     private static (CellKind Kind, string Code) Classify(uint id, string? format) =>
@@ -145,8 +151,12 @@ internal sealed partial class SheetReader(WorkbookPart book, CancellationToken c
     private Cell ReadCell(XmlReader xml, (CellKind Kind, string Code) style) =>
         (xml["t"], ReadValue(xml, out var hasFormula)) switch
         {
-            ("str" or "inlineStr", { } text) => Cell.Of(text),
-            (_, null or "") => hasFormula ? new("a formula without a stored value", Kind: CellKind.Error) : default,
+            ("str" or "inlineStr", { } text) when !(hasFormula && _isUncalculated) => Cell.Of(text),
+            (_, var value) when hasFormula && (_isUncalculated || value is null or "") => new(
+                "a formula without a stored value",
+                Kind: CellKind.Error
+            ),
+            (_, null or "") => default,
             ("s", var index) => Cell.Of(ReadSharedText(ParseInt(index))),
             ("b", var bit) => new(XmlConvert.ToBoolean(bit) ? "TRUE" : "FALSE", Kind: CellKind.Boolean),
             ("d", var date) => new(date, Kind: CellKind.Date),

@@ -64,6 +64,7 @@ internal sealed record TableFormat(string KeyColumn)
             .. HasDecimalComma is null ? [] : (string[])["--decimal"],
             .. DateFormats is [] ? [] : (string[])["--date-format"],
             .. TimeZone is null ? [] : (string[])["--time-zone"],
+            .. Booleans is null ? [] : (string[])["--booleans"],
             .. Batch is null ? [] : (string[])["--batch"],
         ];
 

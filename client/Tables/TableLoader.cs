@@ -92,7 +92,16 @@ internal sealed class TableLoader(
         Entry entry = new(row) { Progress = progress.Read(row.Number) };
         _window.Enqueue(entry);
         _windowBytes += entry.Bytes;
-        if (entry.Progress.State == RowState.Done)
+        if (entry.Progress.State != RowState.Open && entry.Progress.Members != row.Members)
+            entry.Result = new(
+                RowEnd.InDoubt,
+                entry.Progress with
+                {
+                    State = RowState.Sent,
+                },
+                $"In doubt: its batch was sent with other rows, from another file of this load. Load those that were left out as a new table, without the column {RejectedFile.RowColumn}."
+            );
+        else if (entry.Progress.State == RowState.Done)
             entry.Result = new(sender.IsKept(entry.Progress) ? RowEnd.LoadedEarlier : RowEnd.Unchecked, entry.Progress);
         else if (progress.IsHandedOver && table.Origin is null)
             entry.Result = new(
@@ -104,6 +113,8 @@ internal sealed class TableLoader(
             entry.Result = WaitFor(entry);
         else
             Enqueue(entry);
+        if (entry.Result is { End: RowEnd.InDoubt } && entry.Progress.State == RowState.Sent)
+            _blocked.Add(row.Call.Key);
     }
 
     private void Enqueue(Entry entry)
@@ -124,7 +135,7 @@ internal sealed class TableLoader(
             if (isFirst)
                 progress.Write(
                     entry.Row.Number,
-                    entry.Progress = new(RowState.Sent, entry.Progress.Attempt, sender.Now)
+                    entry.Progress = new(RowState.Sent, entry.Progress.Attempt, sender.Now, entry.Row.Members)
                 );
             starting.Add((entry, isFirst));
         }

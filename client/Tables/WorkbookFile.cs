@@ -91,10 +91,12 @@ internal sealed class WorkbookFile(string name, FileStream copy, TableFormat for
             ]);
     }
 
-    private void OnMerge(string range, long line)
+    private void OnMerge(string range, int first, int last)
     {
-        if (line > _lastMerge.Line && !Format.SkippedLines.Contains(line))
-            _lastMerge = (line, range);
+        while (Format.SkippedLines.Contains(last))
+            last--;
+        if (last >= first && last > _lastMerge.Line)
+            _lastMerge = (last, range);
     }
 
     private WorksheetPart ChooseSheet(WorkbookPart book)

@@ -56,6 +56,8 @@ public sealed class ColumnFormTests : IDisposable
 
     [Theory]
     [InlineData("price", "$1,234.50", "1234.50")]
+    [InlineData("price", "Rs.500", "500")]
+    [InlineData("price", "$.50", "0.50")]
     [InlineData("price", "-$12.50", "-12.50")]
     [InlineData("price", "($12.50)", "-12.50")]
     [InlineData("price", "$ (12.50)", "-12.50")]
@@ -70,7 +72,7 @@ public sealed class ColumnFormTests : IDisposable
     {
         TableFormat format = new("key")
         {
-            Currencies = ["$", "€"],
+            Currencies = ["$", "€", "Rs", "Rs."],
             IsPercentFraction = true,
             Booleans = ("WAHR", "FALSCH"),
             IsHex = true,

@@ -147,6 +147,20 @@ public sealed class TableCommandTests(TableCommandTests.Cluster cluster) : IClas
         Assert.Equal((ExitCode.Failure, ""), (unknown.ExitCode, unknown.Output));
         Assert.Contains("Did you mean 'Deed'?", unknown.Errors, StringComparison.Ordinal);
 
+        var book = cluster.PathOf("a.xlsx");
+        var tooLong = await ConsoleRun.OfAsync("backup", "export", backup, "--grain", "Deed", "--xlsx", "--out", book);
+        Assert.Contains("that a cell holds", tooLong.Errors, StringComparison.Ordinal);
+        Assert.False(File.Exists(book));
+        string[] load = ["grains", "load", "Deed", "Issue", "--key-column", "key", .. client];
+        await SucceedAsync([.. load, cluster.Write("short.csv", "key,owner,price,validUntil\nb,bob,2,2026-01-02\n")]);
+        await SucceedAsync("backup", "--out", $"{backup}2", "--folder", member, "--endpoint", silo.Address);
+        await SucceedAsync("backup", "export", $"{backup}2", "--grain", "Deed", "--xlsx", "--out", book);
+        await SucceedAsync([.. load, book]);
+        Assert.Matches(
+            "\na,'=Zo.+,1.5,2026-01-01,Wind,,.*\nb,bob,2,2026-01-02,Wind,new,",
+            (await SucceedAsync(["grains", "keys", "Deed", "--state", "--all", "--csv", .. client])).Output
+        );
+
         static async Task<ConsoleRun> SucceedAsync(params string[] command)
         {
             var run = await ConsoleRun.OfAsync(command);

@@ -1,6 +1,9 @@
+using System.Security.Cryptography;
+using System.Text;
 using System.Text.Json;
 using OrleansPbft.ClientConsole.Tables;
 using OrleansPbft.Simulator.Grains;
+using OrleansPbft.Simulator.Grains.TablesGuide;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.ClientConsole.Tests.Tables;
@@ -80,7 +83,7 @@ public sealed class TableLoadTests : IDisposable
     }
 
     [Theory]
-    [InlineData(null, true, "a load with --decimal and --time-zone")]
+    [InlineData(null, true, "a load with --decimal and --time-zone and --booleans")]
     [InlineData(true, false, "remove in place of keep")]
     public async Task Rejected_rows_are_refused_with_options_that_may_give_them_other_values(
         bool? hasComma,
@@ -88,7 +91,12 @@ public sealed class TableLoadTests : IDisposable
         string problem
     )
     {
-        TableFormat format = new("till") { HasDecimalComma = true, TimeZone = "UTC" };
+        TableFormat format = new("till")
+        {
+            HasDecimalComma = true,
+            TimeZone = "UTC",
+            Booleans = ("0", "1"),
+        };
         await _rig.RunAsync(Tills("1,-1500") with { Format = format });
         var corrected = Correct(static text => text.Replace("1,-1500", "1,1500", StringComparison.Ordinal));
         TableFormat other = new("till") { HasDecimalComma = hasComma, RemovesApostrophes = removes };
@@ -316,7 +324,7 @@ public sealed class TableLoadTests : IDisposable
     }
 
     [Fact]
-    public async Task A_batch_has_consecutive_rows_of_one_key_and_is_rejected_and_corrected_whole()
+    public async Task A_batch_has_rows_of_one_key_and_is_rejected_and_corrected_whole()
     {
         var path = _rig.Write("till,amount,note\n1,1,a\n1,2,a\n1,3,a\n1,-4,a\n1,5,b\n2,6,b\n");
         TableLoad load = new("Till", "AddAll", path, new("till") { Batch = 2 });
@@ -343,6 +351,110 @@ public sealed class TableLoadTests : IDisposable
                 ).File,
                 Format = load.Format with { RemovesApostrophes = true },
             };
+    }
+
+    [Fact]
+    public async Task A_row_that_was_left_out_of_its_batch_never_counts_as_loaded()
+    {
+        TableLoad load = new("Till", "AddAll", _rig.Write("till,amount\n1,1\n1,-2\n"), new("till") { Batch = 2 });
+        await _rig.RunAsync(load);
+
+        var copied = await _rig.RefusalOfAsync(Edit(static text => text + text.Split('\n')[2]));
+        var rest = await _rig.RunAsync(Edit(static text => Without(text, "1,-2,")));
+        var late = await _rig.RunAsync(
+            Edit(static text => Without(text, "1,1,").Replace("1,-2,", "1,2,", StringComparison.Ordinal))
+        );
+
+        Assert.Contains("there twice", copied, StringComparison.Ordinal);
+        Assert.Equal((ExitCode.Done, "1 row: 1 loaded."), SummaryOf(rest));
+        Assert.Equal((ExitCode.NoQuorum, "1 row: 0 loaded, 1 in doubt."), SummaryOf(late));
+        Assert.Equal((ExitCode.NoQuorum, "2 rows: 0 loaded, 2 in doubt."), SummaryOf(await _rig.RunAsync(load)));
+        Assert.Equal([1], await _rig.AmountsOf(1));
+
+        TableLoad Edit(Func<string, string> edit) =>
+            load with
+            {
+                File = Correct(edit).File,
+                Format = load.Format with { RemovesApostrophes = true },
+            };
+    }
+
+    [Theory]
+    [InlineData(0, 2)]
+    [InlineData(200_000, 3)]
+    public async Task Rows_of_interleaved_keys_share_batches_as_far_as_memory_allows(int ignoredChars, int batches)
+    {
+        var rows = Enumerable.Range(0, 30).Select(row => $"{row % 2},{row},{new string('x', ignoredChars)}\n");
+        TableFormat format = new("till") { Batch = 500, IgnoredColumns = ["remark"] };
+        var calls = 0;
+        _rig.OnCall = (_, run) =>
+        {
+            Interlocked.Increment(ref calls);
+            return run();
+        };
+
+        await _rig.RunAsync(new("Till", "AddAll", _rig.Write($"till,amount,remark\n{string.Concat(rows)}"), format));
+
+        Assert.Equal(batches, calls);
+        Assert.Equal(Enumerable.Sequence(0, 28, 2), await _rig.AmountsOf(0));
+        Assert.Equal(Enumerable.Sequence(1, 29, 2), await _rig.AmountsOf(1));
+    }
+
+    [Fact]
+    public async Task The_guide_accepts_a_file_whole_or_not_at_all()
+    {
+        _rig.Tester = new(typeof(Submission));
+        _rig.Tester.SignInAs("ada");
+        var submission = _rig.Tester.GetGrain<ISubmission>("may");
+        var path = _rig.Write("id,text,amount\nmay,a,1\nmay,b,2\nmay,c,3\n");
+        TableLoad load = new("Submission", "Add", path, new("id") { Batch = 2 });
+        await submission.Add([new("of an abandoned file", 9)]);
+
+        await submission.Begin();
+        await CrashAsync(load, atCall: 2, hasArrived: false);
+        await Assert.ThrowsAsync<InvalidOperationException>(() => submission.Commit(3));
+        Assert.False(await submission.IsAccepted());
+        await _rig.RunAsync(load);
+        await submission.Commit(3);
+
+        Assert.True(await submission.IsAccepted());
+    }
+
+    /// <summary>The progress file, the call ids and the file of rejected rows are spelled as 1.0.0 writes them.</summary>
+    [Fact]
+    public async Task A_load_that_the_first_release_began_is_finished()
+    {
+        const string Id = "load-0123456789abcdef";
+        var load = TableRig.OfTills(_rig.Write("Tills\ntill,amount\n1,1\n\n1,2\n2,-3\n1,4\n"));
+        var file = Convert.ToHexStringLower(SHA256.HashData(File.ReadAllBytes(load.File)));
+        var format = Convert.ToHexStringLower(SHA256.HashData("TILL\n\n\n\n\n\n"u8));
+        var header =
+            $$"""{"Cluster":"{{default(ClusterId)}}","Client":"{{_rig.Id}}","Call":"Till.Add","File":"{{file}}","Format":"{{format}}","Rows":4,"Id":"{{Id}}","Choices":[]}""";
+        string[] records =
+        [
+            "01805101000000000000000038B5C41A", // ids are kept for a day
+            "0380EC366B000000000000005B3FABDE", // done
+            "0280EC366B0000000100000014595B6B", // in doubt, in its second attempt
+            "0100000000000000010000008ECFCAF6", // rejected
+            "01000000000000000000000005A344AF", // not sent
+        ];
+        File.WriteAllBytes(
+            load.File + ".progress",
+            [.. Encoding.UTF8.GetBytes(header.PadRight(4096, '\n')), .. records.SelectMany(Convert.FromHexString)]
+        );
+        _rig.Tester.Time = new(2027, 1, 1, 1, 0, 0, TimeSpan.Zero);
+        await _rig.Tester.GetGrain<ITill>(1).WithCallId($"{Id}/1/0").Add(1);
+        await _rig.Tester.GetGrain<ITill>(1).WithCallId($"{Id}/2/1").Add(2);
+
+        var resumed = await _rig.RunAsync(load);
+        var corrected = await _rig.RunAsync(
+            Correct(static _ => $"till,amount,$row,$reason\r\n2,3,{Id}/0000000003,'-3 is negative.\r\n")
+        );
+
+        Assert.Equal((ExitCode.Failure, "4 rows: 1 loaded, 2 loaded earlier, 1 rejected."), SummaryOf(resumed));
+        Assert.Equal((ExitCode.Done, "1 row: 1 loaded."), SummaryOf(corrected));
+        Assert.Equal([1, 2, 4], await _rig.AmountsOf(1));
+        Assert.Equal([3], await _rig.AmountsOf(2));
     }
 
     [Fact]

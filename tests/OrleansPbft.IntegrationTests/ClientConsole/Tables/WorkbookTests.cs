@@ -66,12 +66,27 @@ public sealed class WorkbookTests : IDisposable
     public async Task A_damaged_cell_is_refused(string column, string cell, string problem) =>
         Assert.Contains(problem, await _rig.RefusalOfAsync(Build(column, cell)), StringComparison.Ordinal);
 
+    [Theory]
+    [InlineData("<c><f>2*21</f><v>0</v></c>")]
+    [InlineData("<c t='str'><f>A1</f><v></v></c>")]
+    public async Task A_formula_that_its_writer_has_not_calculated_is_refused(string cell) =>
+        Assert.Contains(
+            "a formula without a stored value",
+            await _rig.RefusalOfAsync(Build("note", cell, isCalculated: false)),
+            StringComparison.Ordinal
+        );
+
     [Fact]
     public async Task Merged_cells_hidden_rows_and_several_sheets_need_a_choice()
     {
         Assert.Contains(
             "merged cells A2:A3",
-            await _rig.RefusalOfAsync(Build(after: "<mergeCells><mergeCell ref='A2:A3'/></mergeCells>")),
+            await _rig.RefusalOfAsync(
+                Build(after: "<mergeCells><mergeCell ref='A2:A3'/></mergeCells>") with
+                {
+                    Format = new("key") { SkippedLines = [3] },
+                }
+            ),
             StringComparison.Ordinal
         );
         var load = Build(row: "hidden='true'", hasSecondSheet: true);
@@ -175,7 +190,8 @@ public sealed class WorkbookTests : IDisposable
         string row = "",
         string after = "",
         bool is1904 = false,
-        bool hasSecondSheet = false
+        bool hasSecondSheet = false,
+        bool isCalculated = true
     )
     {
         Dictionary<string, string> cells = new()
@@ -219,7 +235,11 @@ public sealed class WorkbookTests : IDisposable
                     State = Xl.SheetStateValues.Hidden,
                 }
             );
-        book.Workbook = new(new Xl.WorkbookProperties { Date1904 = is1904 }, sheets);
+        book.Workbook = new(
+            new Xl.WorkbookProperties { Date1904 = is1904 },
+            sheets,
+            new Xl.CalculationProperties { FullCalculationOnLoad = !isCalculated }
+        );
         return TableRig.OfDeeds(path);
     }
 }

@@ -12,6 +12,7 @@ public sealed partial class SnippetTests
             .Concat(Find("samples", "*.cs"))
             .Concat(Find("templates", "*.cs"))
             .Concat(Find("tests", "*GuideTests.cs"))
+            .Concat(Find("tests/support", "*Guide.cs"))
             .Select(File.ReadAllText),
     ];
     private static readonly string[] Compiled = Array.ConvertAll(Sources, Normalize);

@@ -1,10 +1,10 @@
 // The code of docs/guides/tables.md.
 using Microsoft.AspNetCore.Authorization;
 using Microsoft.Extensions.DependencyInjection;
+using Orleans;
 using Orleans.Concurrency;
-using OrleansPbft;
 
-namespace Snippets.Tables;
+namespace OrleansPbft.Simulator.Grains.TablesGuide;
 
 public sealed record Line(string Text, decimal Amount);
 
