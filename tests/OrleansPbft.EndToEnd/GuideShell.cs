@@ -32,9 +32,10 @@ internal sealed partial class GuideShell : IDisposable
 
     /// <summary>Fails unless each command of the page has the outcome and the output that the page shows.</summary>
     /// <param name="path">From the repository's root.</param>
-    public async Task FollowAsync(string path)
+    /// <param name="before">Steps in the page's form, which stand in for what a reader does in another terminal.</param>
+    public async Task FollowAsync(string path, string before = "")
     {
-        var page = await File.ReadAllTextAsync(Path.Combine(Repository.Root, path), Cancelled);
+        var page = $"{before}\n```\n{await File.ReadAllTextAsync(Path.Combine(Repository.Root, path), Cancelled)}";
         await RunAsync($"exec 2>&1; pbft() {{ dotnet '{ProgramProcess.PathOf("Client")}' \"$@\" </dev/null; }}");
         var steps = Step().Matches(page);
         Assert.Equal(Regex.Count(page, @"(?m)^\$ "), steps.Count);
