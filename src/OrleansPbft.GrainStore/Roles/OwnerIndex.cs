@@ -3,7 +3,7 @@ namespace OrleansPbft.GrainStore;
 /// <summary>Lists the grains of one class for each owner, so that an owner's scan never stops at a stranger's key.</summary>
 /// <remarks>
 /// It has each grain of which an owner may read anything. It may also have others that the owner once had, so it grants
-/// no right.
+/// no right. Owners are given as their <see cref="OwnerRows.DigestOf"/>.
 /// </remarks>
 /// <param name="id">Differs from that of each earlier index of the class, whose rows may still be hidden.</param>
 internal sealed class OwnerIndex(ServiceState state, string grain, long id)
@@ -33,19 +33,22 @@ internal sealed class OwnerIndex(ServiceState state, string grain, long id)
         state.DeletePrefix(Rows);
     }
 
-    /// <param name="owner">See <see cref="OwnerRows.DigestOf"/>.</param>
+    /// <summary>Lists a grain, and stores in which operation the owner has got it.</summary>
     /// <returns>How many characters were stored.</returns>
-    public int Add(string owner, string key)
+    public int Add(string owner, string key, in OperationContext now)
     {
         var row = $"{Rows}{owner}/{key}";
-        state.PutBytes(row, [0]);
+        state.Put(Formats.Position, row, new(now.Sequence, now.Position, 0));
         return row.Length;
     }
 
-    /// <inheritdoc cref="Add" path="/param"/>
+    /// <summary>True if an owner has got a grain in the operation of a change, or later.</summary>
+    public bool WasAddedSince(string owner, string key, EventPosition change) =>
+        state.Get(Formats.Position, $"{Rows}{owner}/{key}") is var added
+        && (added.Sequence, added.Operation).CompareTo((change.Sequence, change.Operation)) >= 0;
+
     public void Remove(string owner, string key) => state.Delete($"{Rows}{owner}/{key}");
 
     /// <summary>Finds an owner's first key from an inclusive bound on; null if there is none.</summary>
-    /// <inheritdoc cref="Add" path="/param"/>
     public string? FindNext(string owner, string from) => state.Keys($"{Rows}{owner}/", from).FirstOrDefault();
 }

@@ -70,7 +70,7 @@ internal sealed class OwnerStore(ServiceState state, GrainClasses classes, Grain
 
     /// <summary>Replaces a grain's row, and updates the class's <see cref="OwnerIndex"/>.</summary>
     /// <returns>How many characters the index has stored.</returns>
-    public int Replace(GrainClass grain, string key, StoredOwners? before, StoredOwners? after)
+    public int Replace(GrainClass grain, string key, StoredOwners? before, StoredOwners? after, RunningCall call)
     {
         Set(PeriodOf(grain), key, after);
         if (FindIndex(grain) is not { } index)
@@ -81,7 +81,8 @@ internal sealed class OwnerStore(ServiceState state, GrainClasses classes, Grain
                 index.Remove(DigestOf(lost), key);
         }
 
-        return NamesIn(after).Except(NamesIn(before)).Sum(gained => index.Add(DigestOf(gained), key));
+        var kept = before?.Since == after?.Since ? NamesIn(before) : []; // or else this is another grain
+        return NamesIn(after).Except(kept).Sum(gained => index.Add(DigestOf(gained), key, call.Ordered!.Context));
     }
 
     public static IEnumerable<string> NamesIn(StoredOwners? owners) => (owners?.Current ?? []).OfType<string>();

@@ -131,6 +131,22 @@ public sealed class OwnedProjectionTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_new_owner_does_not_learn_the_key_of_an_entry_that_was_erased_before()
+    {
+        var copy = new Copy(Tester, "ann@alpha");
+        await copy.PollAsync();
+        await LeaseOf("b").Change(["@beta"], "term-secret.");
+        await LeaseOf("b").Drop("term-secret.", erases: true);
+        await LeaseOf("b").Change(["@alpha"], "term-rent.");
+
+        await copy.PollAsync();
+
+        Assert.Equal(1, copy.Fills);
+        Assert.Contains("b term-rent.", copy.Describe(), StringComparison.Ordinal);
+        Assert.DoesNotContain("secret", string.Concat(copy.Locations), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task After_an_import_the_new_getter_or_the_key_decides()
     {
         await LeaseOf("@alpha").Change(["@beta"], term: null);
@@ -207,10 +223,14 @@ public sealed class OwnedProjectionTests : IAsyncDisposable
                 var copy = copies[random.Next(copies.Length)];
                 await copy.PollAsync();
                 List<string> expected = [];
+                var locations = string.Concat(copy.Locations.Concat(copy.Cursors));
+                var seen = locations + string.Concat(copy.Seen);
+                copy.Seen.Clear(); // rights only grow, so a value that was allowed once needs no second check
                 foreach (var (name, grain) in models)
                 {
                     var owns = grain.Owners.Intersect(copy.Names).Any();
-                    var numbers = await ReadNumbersAsync(tester, name);
+                    if (!grain.Readable.TryGetValue(copy, out var numbers))
+                        numbers = grain.Readable[copy] = await ReadNumbersAsync(tester, name);
                     expected.AddRange([
                         .. numbers.Select(number => $"{name} #{number}"),
                         .. owns ? grain.Terms.Select(term => $"{name} {term}").Append(name) : [],
@@ -218,11 +238,13 @@ public sealed class OwnedProjectionTests : IAsyncDisposable
                     formerOnly += !owns && numbers is not [] ? 1 : 0;
                     gaps += numbers is [var first, .., var last] && last - first >= numbers.Length ? 1 : 0;
 
-                    var seen = string.Concat(copy.Seen.Concat(copy.Cursors));
                     if (!grain.EverOwners.Overlaps(copy.Names))
                         Assert.DoesNotContain(name, copy.Keys);
                     Assert.All(grain.OwnersOfTerm.Where(term => !term.Value.Overlaps(copy.Names)), term =>
                         Assert.DoesNotContain(term.Key, seen, StringComparison.Ordinal)
+                    );
+                    Assert.All(grain.HoldersOfTerm.Where(term => !term.Value.Overlaps(copy.Names)), term =>
+                        Assert.DoesNotContain(term.Key, locations, StringComparison.Ordinal)
                     );
                 }
 
@@ -291,8 +313,15 @@ public sealed class OwnedProjectionTests : IAsyncDisposable
 
         public Dictionary<string, HashSet<string>> OwnersOfTerm { get; } = [];
 
+        /// <summary>The owners while a term existed. Later ones may find it only in the history.</summary>
+        public Dictionary<string, HashSet<string>> HoldersOfTerm { get; } = [];
+
+        /// <summary>The oracle's answers since the last step.</summary>
+        public Dictionary<Copy, long[]> Readable { get; } = [];
+
         public async Task StepAsync(ReplicatedGrainTester tester, string key, Random random, string term)
         {
+            Readable.Clear();
             var lease = tester.GetGrain<ILease>(key);
             var next = Owners is [] || random.Next(3) == 0 ? random.GetItems(Parties, 1 + random.Next(2)) : Owners;
             var choice = Owners is [] ? 9 : random.Next(12);
@@ -321,7 +350,8 @@ public sealed class OwnedProjectionTests : IAsyncDisposable
 
             Owners = next;
             Terms.Add(term);
-            OwnersOfTerm[term] = _ownersOfGrain;
+            (OwnersOfTerm[term], HoldersOfTerm[term]) = (_ownersOfGrain, []);
+            Terms.ForEach(present => HoldersOfTerm[present].UnionWith(next));
             _ownersOfGrain.UnionWith(next);
             EverOwners.UnionWith(next);
         }
@@ -339,6 +369,8 @@ public sealed class OwnedProjectionTests : IAsyncDisposable
         public HashSet<string> Keys { get; } = [];
 
         public List<string> Seen { get; } = [];
+
+        public HashSet<string> Locations { get; } = [];
 
         public List<string> Cursors { get; } = [];
 
@@ -394,6 +426,7 @@ public sealed class OwnedProjectionTests : IAsyncDisposable
         {
             var location = change.Location;
             Keys.Add(location.Grain.Key);
+            Locations.Add(location.Text);
             Seen.Add(location.Text + Encoding.UTF8.GetString(change.Value.Bytes ?? []));
             Handovers += change.IsHandover && change.Source == Sources[0] ? 1 : 0;
             Rows.RemoveAll(row =>

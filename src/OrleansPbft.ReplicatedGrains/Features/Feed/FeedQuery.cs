@@ -199,29 +199,29 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
     private ValueLocation? LocateChange(StoredEvent change, MessagePackBuffer page, HashSet<string> listed)
     {
         var location = Locate(change.Key);
-        var handedOver = change.Key.StartsWith(ChangeFeed.Handover, StringComparison.Ordinal)
-            ? GrainPath.Parse(change.Key[ChangeFeed.Handover.Length..])
-            : null;
-        if (handedOver is { Name: var name } && !(IsOwnerOnly(name) && _owned.IsAffected(change)))
+        if (change.Key.StartsWith(ChangeFeed.Handover, StringComparison.Ordinal))
+        {
+            var name = GrainPath.Parse(change.Key[ChangeFeed.Handover.Length..])!.Value.Name;
+            if (
+                Array.Exists(sources, source => source.OwnerOnly is not null && source.Grain.Name == name)
+                && _owned.IsAffected(change)
+                && listed.Add(change.Key)
+            )
+                page.Bytes.WriteString(change.Key);
             return null;
+        }
 
-        // The key of a deleted entry is data, which the owners of a later grain must not get.
-        if (
+        // The key of a deleted entry is data, which a later owner must not get.
+        return
             location?.Collection is not null
             && Array.Find(sources, source =>
                 source is { OwnerOnly: not null, IsHistory: false } && source.Includes(location)
             )
                 is { } owned
-            && _owned.PredatesGrain(owned, location.Grain.Key, change.Position) is not false and var predates
+            && _owned.HasGainedSince(owned.Grain, location.Grain.Key, change.Position)
             && !transaction.State.Contains(location.Text)
-        )
-            (handedOver, location) = (predates is null ? location.Grain : null, null);
-        if (handedOver is not null && listed.Add(ChangeFeed.Handover + handedOver))
-            page.Bytes.WriteString(ChangeFeed.Handover + handedOver);
-        return location;
-
-        bool IsOwnerOnly(string grain) =>
-            Array.Exists(sources, source => source.OwnerOnly is not null && source.Grain.Name == grain);
+            ? null
+            : location;
     }
 
     private string[] PrefixesOf(ValueSource source) =>

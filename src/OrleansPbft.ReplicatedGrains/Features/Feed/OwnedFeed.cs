@@ -80,14 +80,9 @@ internal sealed class OwnedFeed(GrainTransaction transaction)
                 )
         );
 
-    /// <summary>True if a change may be that of an earlier grain with the same key, which one call can delete and make again.</summary>
-    /// <returns>Null if that is unknown, for a grain that FormatVersion 1 has made again.</returns>
-    public bool? PredatesGrain(ValueSource source, string key, EventPosition change) =>
-        Array.FindAll(TenuresOf(source, key), static tenure => tenure.Until is null) is [var present]
-            ? (change.Sequence, change.Operation).CompareTo(
-                (present.From.Position.Sequence, present.From.Position.Operation)
-            ) <= 0
-            : null;
+    /// <summary>True if the reader has got a grain since a change. It then has no row that this change could delete.</summary>
+    public bool HasGainedSince(GrainClass grain, string key, EventPosition change) =>
+        _store.FindIndex(grain) is { } index && Array.Exists(Digests, owner => index.WasAddedSince(owner, key, change));
 
     /// <summary>Enumerates the keys that the reader owns or has owned, from an inclusive bound on.</summary>
     public IEnumerable<string> ListKeys(GrainClass grain, string from)

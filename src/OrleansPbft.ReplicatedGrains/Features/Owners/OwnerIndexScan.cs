@@ -31,11 +31,14 @@ internal static class OwnerIndexScan
             || index.Rows != fill.Prefix
         )
             return;
+        var now = call.Ordered!.Context;
         var next = fill.VisitSlice(call, store.PrefixOf(fill.Name, grain), row =>
             (
                 fill.Name == OwnerRows.Prefix
-                    ? OwnerStore.NamesIn(store.Find(grain, row)).Sum(owner => index.Add(OwnerRows.DigestOf(owner), row))
-                    : index.Add(row[(row.LastIndexOf('/') + 1)..], GrainPath.OfPrefix($"{grain.Name}/{row}").Key),
+                    ? OwnerStore
+                        .NamesIn(store.Find(grain, row))
+                        .Sum(owner => index.Add(OwnerRows.DigestOf(owner), row, now))
+                    : index.Add(row[(row.LastIndexOf('/') + 1)..], GrainPath.OfPrefix($"{grain.Name}/{row}").Key, now),
                 0
             )
         );

@@ -25,7 +25,7 @@ internal sealed class OwnerRecorder(GrainActivation grain, EventPosition? loaded
         )
             return;
         GrainMeter.Charge(GrainPrices.StepsPerChange);
-        GrainMeter.Charge(_store.Replace(grain.Class, grain.Path.Key, stored, owners));
+        GrainMeter.Charge(_store.Replace(grain.Class, grain.Path.Key, stored, owners, grain.Transaction.Call!));
     }
 
     /// <summary>Tells the projections of all who can now read more, or less, of what the key had before this call.</summary>

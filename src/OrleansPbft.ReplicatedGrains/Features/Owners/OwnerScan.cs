@@ -34,7 +34,17 @@ internal static class OwnerScan
             return 0;
         var before = stored;
         stored ??= GrainOrigin.Adopt(transaction.Call!, grain, key);
-        return store.Replace(grain, key, before, stored with { Current = owners!, Getter = getter.Id })
+        return store.Replace(
+                grain,
+                key,
+                before,
+                stored with
+                {
+                    Current = owners!,
+                    Getter = getter.Id,
+                },
+                transaction.Call!
+            )
             + OwnerFill.Kind.Length
             + key.Length
             + owners!.Concat(stored.Earlier ?? []).Sum(static owner => owner?.Length ?? 0);
