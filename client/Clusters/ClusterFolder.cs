@@ -74,7 +74,7 @@ internal sealed class ClusterFolder(DirectoryInfo directory)
         ];
         return files is []
             ? throw new UsageException(
-                $"No member in {directory} has a {ConfigFolder.Cluster}. The founders get it with 'keys sign'."
+                $"No member in {directory} has a {ConfigFolder.Cluster}. Each founder saves the signed document in its folder."
             )
             : files.Aggregate(static (newest, file) => newest.Newest(file)).Current;
     }

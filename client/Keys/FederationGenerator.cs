@@ -184,7 +184,7 @@ internal static class FederationGenerator
             [
                 .. KeyDescription.LinesOf(file),
                 file.Unsigned is []
-                    ? $"All founders have signed, and the document is in {folder}. Send {copies[0]} to the others, who save it in their folders as {ConfigFolder.Cluster}. Then start the silos."
+                    ? $"All founders have signed, and the document is in {folder}. Founders that lack it save {copies[0]} in their folders as {ConfigFolder.Cluster}. Then start the silos."
                     : $"{own.Name} has signed. Send {copies[0]} on to {string.Join(", ", file.Unsigned)}. Once all have signed, save it as {Path.Combine(folder, ConfigFolder.Cluster)}.",
                 .. file.Founding.Recovered != default && ConfigFolder.KeepsKeysOnServer(folder)
                     ? [$"First copy {ConfigFolder.RecoveredState} into the journal directory on your server."]
@@ -226,13 +226,12 @@ internal static class FederationGenerator
     private static void Install(ClusterFile file, string from, string folder)
     {
         var path = Path.Combine(folder, ConfigFolder.Cluster);
-        var isNew = !File.Exists(path);
-        if (!isNew && file.Unsigned is not [])
-            return;
-        if (isNew)
-            NoteSigned(file, Path.Combine(folder, ConfigFolder.SignedDigests));
-        else
-            ClusterFile.Load(path).Newest(file); // throws if the folder belongs to another cluster
+        var present = File.Exists(path) ? ClusterFile.Load(path, allowsUnsigned: true) : null;
+        present?.Newest(file); // throws if the folder belongs to another cluster
+        var isNew = present is not { Unsigned: [] };
+        FileSync.ReplacePublic(Path.Combine(folder, ConfigFolder.SignedDigest), stream =>
+            stream.Write(Encoding.UTF8.GetBytes($"{file.Founding.Digest.ToHex()}\n"))
+        );
         var state = Path.Combine(from, ConfigFolder.RecoveredState);
         var copy = Path.Combine(folder, ConfigFolder.Journals, ConfigFolder.RecoveredState);
         // A cluster that is recovered from old data starts from a state file, which contains all of that data. The file
@@ -250,16 +249,7 @@ internal static class FederationGenerator
         }
 
         if (isNew && file.Unsigned is [])
-            KeyFolder.WritePublic(path, file.ToJson());
-    }
-
-    private static void NoteSigned(ClusterFile file, string path)
-    {
-        var earlier = File.Exists(path)
-            ? InputFile.ReadText(path, TextKind.Note).Split('\n', StringSplitOptions.RemoveEmptyEntries)
-            : [];
-        var lines = string.Join('\n', earlier.Union([file.Founding.Digest.ToHex()])) + '\n';
-        FileSync.ReplacePublic(path, stream => stream.Write(System.Text.Encoding.UTF8.GetBytes(lines)));
+            file.Save(path);
     }
 
     private static void WriteClient(string folder, KeyPair key, ClusterFile? cluster)

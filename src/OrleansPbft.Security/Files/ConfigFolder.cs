@@ -59,8 +59,8 @@ internal static class ConfigFolder
     /// <summary>The digest of the founding document that this founder has last computed, by an import or a recovery.</summary>
     public const string ComputedDigest = "founding.digest";
 
-    /// <summary>The digests of the founding documents that this founder has signed, one on each line.</summary>
-    public const string SignedDigests = "member.signed";
+    /// <summary>The digest of the founding document that this founder has last signed.</summary>
+    public const string SignedDigest = "member.signed";
 
     /// <summary>Settings of one silo. They override those of the program.</summary>
     public const string Settings = "appsettings.json";

@@ -348,13 +348,11 @@ internal sealed class ClusterFile
     /// <summary>Lets a founder save the finished document from anybody, because no other than the one that it has signed will do.</summary>
     private ClusterFile RequireSigned(string path)
     {
-        var signed = Path.Combine(Path.GetDirectoryName(path)!, ConfigFolder.SignedDigests);
-        return
-            !File.Exists(signed)
-            || InputFile.ReadText(signed, TextKind.Note).Contains(Founding.Digest.ToHex(), StringComparison.Ordinal)
+        var signed = Path.Combine(Path.GetDirectoryName(path)!, ConfigFolder.SignedDigest);
+        return !File.Exists(signed) || InputFile.ReadText(signed, TextKind.Note).Trim() == Founding.Digest.ToHex()
             ? this
             : throw new InvalidDataException(
-                $"This member has not signed this founding document. Get the right file. If the member joins another cluster on purpose, delete {signed}."
+                $"This member has last signed another founding document. Get that one, or check this one with 'keys sign'. If the member joins a running cluster instead, delete {signed}."
             );
     }
 

@@ -46,17 +46,31 @@ public sealed class FoundingCommandTests : IAsyncLifetime
     [Fact]
     public async Task A_founder_signs_once_and_its_folder_accepts_only_that_document()
     {
-        await DoneAsync("keys init --out /other");
+        await AssembleAsync("abandoned.json", "--option LogWindow=512");
         await AssembleAsync("doc.json");
+        foreach (var name in Founders)
+            await DoneAsync($"keys sign /abandoned.json --folder /{name}");
+        File.Delete(PathOf("d/cluster.json"));
         foreach (var name in Founders)
             await DoneAsync($"keys sign /doc.json --folder /{name}");
 
         File.Copy(PathOf("doc.json"), PathOf("a/cluster.json"));
-        File.Copy(PathOf("other/cluster.json"), PathOf("b/cluster.json"));
+        File.Copy(PathOf("abandoned.json"), PathOf("b/cluster.json"));
 
         Assert.Equal(Founders, ClusterFile.LoadOwn(PathOf("a/cluster.json")).Signatures.Keys);
-        var refusal = Assert.Throws<InvalidDataException>(() => ClusterFile.LoadOwn(PathOf("b/cluster.json")));
-        Assert.Contains("has not signed this founding document", refusal.Message, StringComparison.Ordinal);
+        AssertNotSignedBy("b");
+    }
+
+    [Fact]
+    public async Task A_founder_that_signs_the_document_in_its_own_folder_accepts_no_other()
+    {
+        await DoneAsync("keys init --out /other");
+        await AssembleAsync("a/cluster.json");
+
+        await DoneAsync("keys sign /a/cluster.json --folder /a");
+        File.Copy(PathOf("other/cluster.json"), PathOf("a/cluster.json"), overwrite: true);
+
+        AssertNotSignedBy("a");
     }
 
     [Fact]
@@ -178,6 +192,8 @@ public sealed class FoundingCommandTests : IAsyncLifetime
             await DoneAsync($"keys sign /second.json --folder /{name}");
 
         await RefusedAsync("One file is of the cluster", "keys sign /second.json --folder /d");
+        await AssembleAsync("third.json", "--option LogWindow=1024");
+        await RefusedAsync("One file is of the cluster", "keys sign /third.json --folder /d");
 
         Assert.Equal(Read("first.json"), Read("d/cluster.json"));
         Assert.Equal(["d"], ClusterFile.Load(PathOf("second.json"), allowsUnsigned: true).Unsigned);
@@ -206,6 +222,13 @@ public sealed class FoundingCommandTests : IAsyncLifetime
 
         Assert.Equal(Read("cluster/cluster.json"), Read("e/cluster.json"));
     }
+
+    private void AssertNotSignedBy(string founder) =>
+        Assert.Contains(
+            "has last signed another founding document",
+            Assert.Throws<InvalidDataException>(() => ClusterFile.LoadOwn(PathOf($"{founder}/cluster.json"))).Message,
+            StringComparison.Ordinal
+        );
 
     private Task AssembleAsync(string file, string options = "") =>
         DoneAsync($"keys assemble /a/member.json /b/member.json /c/member.json /d/member.json --out /{file} {options}");
