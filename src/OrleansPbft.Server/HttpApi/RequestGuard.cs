@@ -17,8 +17,8 @@ internal static class RequestGuard
     private const string ApplicationScheme = "applicationToken";
 
     /// <summary>
-    /// Lets the application's token reach an endpoint. Its handler must not read this silo's replica for that caller, or
-    /// use the rights that the silo's key has as a member or an authority.
+    /// Lets the application's token and a provider's reach an endpoint. Its handler must not read this silo's replica for
+    /// those callers, or use the rights of the silo's key, except through a <c>GrainCaller</c>.
     /// </summary>
     public static TBuilder AllowApplication<TBuilder>(this TBuilder endpoint)
         where TBuilder : IEndpointConventionBuilder => endpoint.WithMetadata(new ForApplication());
@@ -51,7 +51,7 @@ internal static class RequestGuard
     {
         Add(
             ApplicationScheme,
-            "Pbft:Http:ApplicationToken. It reaches only grains, under their rules of access. Where a path has the header Pbft-User, a token of Pbft:Http:OpenId can replace both."
+            "Pbft:Http:ApplicationToken. It reaches only grains, under their rules of access. A token of Pbft:Http:OpenId can replace it and the header Pbft-User."
         );
         Add(
             OperatorScheme,
@@ -104,36 +104,28 @@ internal static class RequestGuard
             return ServeClientAsync(context, caller, next);
         if (caller.IsOperator)
             return LogOf(context).ServeAsync(context, next, MayChangeSomething(context.Request));
-        if (caller.HasWrongToken && AccessOf(context).HasProvider)
-            return ServeUserAsync(context, next);
-        var isAllowed =
-            (caller.IsApplication && metadata?.GetMetadata<ForApplication>() is not null)
+        var isForApplication =
+            metadata?.GetMetadata<ForApplication>() is not null
             // Routing's own endpoints only answer 405 or 415, which tells a developer what is wrong.
-            || (caller.IsApplication && context.GetEndpoint() is not (null or RouteEndpoint));
-        return isAllowed ? next(context) : RefuseAsync(context, caller);
+            || context.GetEndpoint() is not (null or RouteEndpoint);
+        if (caller.HasWrongToken && AccessOf(context).HasProvider)
+            return ServeUserAsync(context, isForApplication ? next : RefuseUserAsync);
+        return caller.IsApplication && isForApplication ? next(context) : RefuseAsync(context, caller);
     }
 
-    /// <summary>A provider's token reaches only those routes of the application that act for a user. The others would act as the silo.</summary>
     private static async Task ServeUserAsync(HttpContext context, RequestDelegate next)
     {
-        if (!await context.RequestServices.GetRequiredService<OpenIdProvider>().TrySignInAsync(context))
-            return;
-        var endpoint = context.GetEndpoint();
-        var isAllowed = endpoint is RouteEndpoint { Metadata: var metadata }
-            ? metadata.GetMetadata<ForApplication>() is not null
-                && metadata.GetOrderedMetadata<HttpInput>().Any(static input => input.Name == InputGuard.UserHeader)
-            : endpoint is not null;
-        await (
-            isAllowed
-                ? next(context)
-                : ProblemMapper.WriteAsync(
-                    context,
-                    StatusCodes.Status403Forbidden,
-                    "operator-only",
-                    "A user's token only calls and reads grains. This path needs one of the silo's own tokens."
-                )
-        );
+        if (await context.RequestServices.GetRequiredService<OpenIdProvider>().TrySignInAsync(context))
+            await next(context);
     }
+
+    private static Task RefuseUserAsync(HttpContext context) =>
+        ProblemMapper.WriteAsync(
+            context,
+            StatusCodes.Status403Forbidden,
+            "operator-only",
+            "A user's token only calls and reads grains. This path needs the operator's token."
+        );
 
     // A browser lets another site's page send requests, and only hides the responses. That protects plain reads. It
     // does not protect writes, WebSocket upgrades, or reads that the replicas order and record like writes.

@@ -1,10 +1,12 @@
 using System.Buffers.Text;
 using System.Net;
+using System.Security.Cryptography;
 using System.Text.RegularExpressions;
 using Microsoft.AspNetCore.Authorization;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using OrleansPbft.AspNetCore;
 using OrleansPbft.Server;
 using OrleansPbft.Tests;
 
@@ -35,7 +37,11 @@ public sealed partial class OpenIdTests : IDisposable
         using var authorityKey = KeyPair.Create();
         using var silo = await HostTests.StartAsync(
             typeof(Lobby),
-            options => options.RoleAuthority = $"domain=bank keys={authorityKey.ClientId} roles=teller,boss",
+            options =>
+            {
+                options.RoleAuthority = $"domain=bank keys={authorityKey.ClientId} roles=teller,boss";
+                options.Protocol.LedgerMiB = 16;
+            },
             add: builder =>
             {
                 builder.Configuration["Pbft:Http:OpenId:Issuer"] = issuer;
@@ -79,6 +85,7 @@ public sealed partial class OpenIdTests : IDisposable
         await ExpectAsync(ada, "GET /v1/grains/Lobby/state?key=a", HttpStatusCode.Forbidden, "may not read");
         await AssertBadTokensAreRefusedAsync(ada);
         await AssertNoOtherPathIsReachedAsync(server, ada);
+        await AssertFilePassesTheRelayAsync(authority, ada);
         await AssertStreamEndsWithItsTokenAsync();
         await AssertKeysAreFollowedAsync();
         await silo.StopAsync(Cancelled);
@@ -119,6 +126,7 @@ public sealed partial class OpenIdTests : IDisposable
             ("""{"sub":null}""", "not one valid name"),
             ("""{"sub":null,"SUB":"ada"}""", "not one valid name"),
             ("""{"sub":""}""", "not one valid name"),
+            ("""{"sub":["ada","bob"]}""", "not one valid name"),
             ("""{"sub":"ada\u200b"}""", "not one valid name"),
         ];
         foreach (var (claims, reason) in cases)
@@ -135,24 +143,52 @@ public sealed partial class OpenIdTests : IDisposable
             await ExpectAsync(forged, Visit, HttpStatusCode.Unauthorized, "token-wrong");
     }
 
+    /// <summary>A route that ignores the user could act as the silo. Those that are reached show only the program, or need a signature.</summary>
     private async Task AssertNoOtherPathIsReachedAsync(EndpointServer server, string token)
     {
-        var others = server
-            .Endpoints.OfType<RouteEndpoint>()
-            .Where(static route => route.Metadata.GetMetadata<IAllowAnonymous>() is null)
-            .SelectMany(
-                static route => route.Metadata.GetMetadata<HttpMethodMetadata>()?.HttpMethods ?? [],
-                static (route, method) => $"{method} {Placeholder().Replace(route.RoutePattern.RawText!, "0")}"
-            )
-            .Where(static line =>
-                !line.Contains("/v1/grains", StringComparison.Ordinal)
-            )
-            .Concat(["GET /v1/grains/clients", "GET /v1/grains/calls", "GET /v1/grains/outcomes?id=a"])
+        var routes =
+            from route in server.Endpoints.OfType<RouteEndpoint>()
+            where route.Metadata.GetMetadata<IAllowAnonymous>() is null
+            from method in route.Metadata.GetMetadata<HttpMethodMetadata>()?.HttpMethods ?? []
+            select (
+                Line: $"{method} {Placeholder().Replace(route.RoutePattern.RawText!.TrimEnd('/'), "0")}",
+                TakesUser: route.Metadata.OfType<HttpInput>().Any(static input => input.Name == GrainCaller.Header)
+            );
+        string[] harmless =
+        [
+            "GET /openapi/0.json",
+            "GET /v1/grains",
+            "GET /v1/relay",
+            "POST /v1/relay",
+            "POST /v1/relay/files",
+        ];
+        var others = routes
+            .Where(static route => !route.TakesUser)
+            .Select(static route => route.Line)
+            .Except(harmless)
+            .Concat(["GET /v1/grains/clients", "GET /v1/grains/outcomes?id=a"])
             .ToList();
-        Assert.Contains(others, static line => line.StartsWith("POST /v1/relay", StringComparison.Ordinal));
         Assert.Contains("POST /v1/backup", others);
         foreach (var line in others)
             await ExpectAsync(token, line, HttpStatusCode.Forbidden, "operator-only");
+        await ExpectAsync(token, "GET /v1/grains", HttpStatusCode.OK, "Visit");
+        await ExpectAsync(token, "GET /v1/relay", HttpStatusCode.BadRequest, GrainCaller.Header, user: "{}");
+    }
+
+    private async Task AssertFilePassesTheRelayAsync(PbftClient authority, string token)
+    {
+        using HttpClient http = new() { DefaultRequestHeaders = { Authorization = new("Bearer", token) } };
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        var relay = new HttpCallRelay(http, new(_http.BaseAddress!, "/v1/relay"));
+        var cy = new SigningClient(key, authority.Cluster, relay) { Lifetime = TimeSpan.FromMinutes(4) };
+        await authority.EnrollSigningUserAsync(cy.CreateConsent("cy@bank"), "cy@bank", [], Cancelled);
+        using MemoryStream content = new([1, 2, 3]),
+            copy = new();
+
+        var file = await cy.CreatePublicUpload(cy.GetGrain<ILobby>("a")).SendAsync(cy, content, null, Cancelled);
+        await cy.DownloadFileAsync(file, copy, null, null, Cancelled);
+
+        Assert.Equal([1, 2, 3], copy.ToArray());
     }
 
     private async Task AssertStreamEndsWithItsTokenAsync()
