@@ -11,7 +11,10 @@ public sealed class OpenApiCommandTests
         var folder = Directory.CreateTempSubdirectory("orleanspbft-openapi-");
         var file = Path.Combine(folder.FullName, "api.json");
 
-        await using var console = ProgramProcess.Start("Client", ["grains", "openapi", "--out", file, "--", "dotnet", ProgramProcess.PathOf("Register")]);
+        await using var console = ProgramProcess.Start(
+            "Client",
+            ["grains", "openapi", "--out", file, "--", "dotnet", ProgramProcess.PathOf("Register")]
+        );
 
         Assert.True(await console.ExitAsync() == 0, console.Errors);
         var document = await File.ReadAllTextAsync(file, TestContext.Current.CancellationToken);

@@ -141,6 +141,8 @@ public interface IOrderBook : IReplicatedGrain, IGrainWithStringKey
 {
     Task File(Order order);
 
+    Task<FileReference> Attach(FileReference scan);
+
     [Authorize(Roles = "clerk, boss")]
     Task Close();
 }
@@ -170,6 +172,8 @@ public sealed class OrderBook(
         Publish(new Cash(order.Id));
         return Task.CompletedTask;
     }
+
+    public Task<FileReference> Attach(FileReference scan) => Task.FromResult(scan);
 
     public Task Close() => Task.CompletedTask;
 }

@@ -1,6 +1,7 @@
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Orleans.Serialization.Configuration;
 using OrleansPbft.Server;
 
 namespace OrleansPbft.ReplicatedGrains.Tests.GeneratedClients;
@@ -14,12 +15,17 @@ public sealed class PartnerDocumentTests
     [Fact]
     public async Task A_generated_client_has_typed_states_entries_and_errors()
     {
-        await using var services = new ServiceCollection().BuildServiceProvider();
-        var json = await GrainsDocument.CreateAsync(new GrainClasses([typeof(OrderBook)], services).All);
+        await using var services = new ServiceCollection()
+            .AddPbftSerializer()
+            .Configure<TypeManifestOptions>(static types =>
+                types.InterfaceImplementations.UnionWith([typeof(OrderBook), typeof(Hosting.Contract)]) // which is private
+            )
+            .BuildServiceProvider();
+        var json = await GrainsDocument.CreateAsync(new GrainClasses(GrainsModule.TypesIn(services), services).All);
         var document = JsonElement.Parse(json);
         var paths = document.GetProperty("paths");
         Assert.Equal(
-            "caller outcome OrderBook/indexes/LastId OrderBook/events OrderBook/Close OrderBook/File OrderBook/keys OrderBook/state OrderBook/states OrderBook/indexes/LastId/states OrderBook/entries/orders OrderBook/entries/prices"
+            "caller outcome OrderBook/indexes/LastId OrderBook/events OrderBook/Attach OrderBook/Close OrderBook/File OrderBook/keys OrderBook/state OrderBook/states OrderBook/indexes/LastId/states OrderBook/entries/orders OrderBook/entries/prices"
                 .Split(' ')
                 .Order(),
             paths.EnumerateObject().Select(static path => path.Name["/v1/grains/".Length..]).Order()
@@ -57,6 +63,7 @@ public sealed class PartnerDocumentTests
             error: rejected 9007199254740993
             without the role: forbidden
             copy: true
+            file: true
 
             """,
             await GeneratedClientTests.RunNodeAsync("partner.js", [address])

@@ -28,3 +28,6 @@ console.log(`without the role: ${(await client.POST('/v1/grains/OrderBook/Close'
 await client.POST('/v1/grains/OrderBook/File', { params: { query: { key: 'copy' } }, body: { order: entry.value } });
 const copy = (await client.GET('/v1/grains/OrderBook/state', { params: { query: { key: 'copy' } } })).data;
 console.log(`copy: ${JSON.stringify(copy) === JSON.stringify(state)}`);
+const scan = `${'a'.repeat(32)}-3-${'b'.repeat(64)}`;
+const attached: string = (await client.POST('/v1/grains/OrderBook/Attach', { params, body: { scan } })).data!.answer;
+console.log(`file: ${attached === scan}`);
