@@ -50,30 +50,39 @@ internal static class RolesCommand
         return context.WithAction(command, async (parse, cancelled) =>
         {
             var (key, newName) = (PastedLine.Read(parse.GetRequiredValue(client)), parse.GetRequiredValue(name));
-            var grains = await context.ConnectToGrainsAsync(parse, cancelled);
-            var answer = await grains.AskAsync(
-                GrainCall.SetRoles(
-                    key,
-                    newName,
-                    parse.GetValue(roles) ?? [],
-                    parse.GetValue(relayed),
-                    parse.GetValue(movesUser)
-                ),
-                isReadOnly: false,
+            var call = GrainCall.SetRoles(
+                key,
+                newName,
+                parse.GetValue(roles) ?? [],
+                parse.GetValue(relayed),
+                parse.GetValue(movesUser)
+            );
+            return Describe(await EnrollAsync(context, parse, key, call, cancelled));
+        });
+    }
+
+    /// <summary>Sets a key's name and roles. A key that consents and calls directly is allowed too.</summary>
+    private static async Task<GrainAnswer> EnrollAsync(
+        CommandContext context,
+        ParseResult parse,
+        string key,
+        GrainCall setRoles,
+        CancellationToken cancelled
+    )
+    {
+        var grains = await context.ConnectToGrainsAsync(parse, cancelled);
+        var answer = await grains.AskAsync(setRoles, isReadOnly: false, cancelled);
+        if (
+            KeyConsent.TryParse(key, out var consent)
+            && ServiceJson.DecodeAnswer<ClientInfo?>(answer.Json.Span) is { IsRelayed: false, Name: var name }
+        )
+            await ClientListClient.AllowNamedAsync(
+                await context.ConnectAsync(parse, cancelled),
+                consent,
+                name,
                 cancelled
             );
-            if (
-                KeyConsent.TryParse(key, out var consent)
-                && ServiceJson.DecodeAnswer<ClientInfo?>(answer.Json.Span) is { IsRelayed: false }
-            )
-                await ClientListClient.AllowNamedAsync(
-                    await context.ConnectAsync(parse, cancelled),
-                    consent,
-                    newName,
-                    cancelled
-                );
-            return Describe(answer);
-        });
+        return answer;
     }
 
     private static Command CreateServer(CommandContext context)
@@ -97,25 +106,13 @@ internal static class RolesCommand
             if (Domain.In(wanted) is not { } domain || !KeyConsent.IsName(wanted))
                 throw new UsageException($"'{wanted}' must end with @ and the users' domain, as in web@bank.");
             var key = await FindServerAsync(context, parse, parse.GetRequiredValue(server), wanted, cancelled);
-            var id = KeyConsent.TryParse(key, out var consent) ? $"{consent.Client}" : key;
+            var id = KeyConsent.TryParse(key, out var consent) ? $"{consent.Client}" : key.ToLowerInvariant();
             var grains = await context.ConnectToGrainsAsync(parse, cancelled);
 
             // The page after a beginning of the id has that id, if it is named.
             var page = await grains.ReadAsync<ClientInfo[]>(GrainCall.ListClients(id[..^1]), cancelled);
-            var known = Array.Find(page, client => $"{client.Id}" == id);
-            if (known?.Name != wanted)
-                await grains.AskAsync(
-                    GrainCall.SetRoles(key, wanted, [.. known?.Roles ?? []]),
-                    isReadOnly: false,
-                    cancelled
-                );
-            if (consent is not null)
-                await ClientListClient.AllowNamedAsync(
-                    await context.ConnectAsync(parse, cancelled),
-                    consent,
-                    wanted,
-                    cancelled
-                );
+            var own = Array.Find(page, client => $"{client.Id}" == id)?.Roles ?? [];
+            await EnrollAsync(context, parse, key, GrainCall.SetRoles(key, wanted, [.. own]), cancelled);
             var grant = new UserGrant(domain, parse.GetValue(roles) ?? []);
             return Describe(await grains.AskAsync(GrainCall.AllowUsers(id, grant), isReadOnly: false, cancelled));
         });

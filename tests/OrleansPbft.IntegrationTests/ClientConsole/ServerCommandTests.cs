@@ -16,8 +16,13 @@ public sealed class ServerCommandTests : IDisposable
     [Fact]
     public async Task A_consent_a_key_file_and_the_silo_each_get_a_name_and_a_grant()
     {
-        var (authorityFile, webFile) = (Path.Combine(_folder.FullName, "authority.pem"), Path.Combine(_folder.FullName, "web.pem"));
-        using KeyPair authority = KeyFile.LoadOrCreate(authorityFile), web = KeyFile.LoadOrCreate(webFile), shop = KeyPair.Create();
+        var (authorityFile, webFile) = (
+            Path.Combine(_folder.FullName, "authority.pem"),
+            Path.Combine(_folder.FullName, "web.pem")
+        );
+        using KeyPair authority = KeyFile.LoadOrCreate(authorityFile),
+            web = KeyFile.LoadOrCreate(webFile),
+            shop = KeyPair.Create();
         await using var silo = await TestSilo.StartWithAsync(builder =>
         {
             TableCommandTests.AddGrains(builder);
@@ -30,7 +35,10 @@ public sealed class ServerCommandTests : IDisposable
                 .AddPbftEndpoints(TestSilo.AnyPort);
         });
 
-        await ExpectAsync($"server {KeyConsent.Create(shop, "shop@bank")} shop@bank teller", "shop@bank  no roles; calls for *@bank, with teller");
+        await ExpectAsync(
+            $"server {KeyConsent.Create(shop, "shop@bank")} shop@bank teller",
+            "shop@bank  no roles; calls for *@bank, with teller"
+        );
         await ExpectAsync("server silo web@bank", "only to the name silo@bank");
         await ExpectAsync("server silo silo@bank teller", "silo@bank  no roles; calls for *@bank, with teller");
         await ExpectAsync("server silo silo@bank boss", "silo@bank  no roles; calls for *@bank, with boss");
@@ -40,6 +48,10 @@ public sealed class ServerCommandTests : IDisposable
         await ExpectAsync("server KEY web@bank king", "has only these roles");
         await ExpectAsync($"set {web.ClientId} web@bank boss", "web@bank  boss");
         await ExpectAsync("server KEY web@bank teller", "web@bank  boss; calls for *@bank, with teller");
+        await ExpectAsync(
+            $"server {$"{web.ClientId}".ToUpperInvariant()} web@bank boss",
+            "web@bank  boss; calls for *@bank, with boss"
+        );
         Assert.Empty(JsonFields.Problems("grains roles server", (await RunAsync("server KEY web@bank --json")).Json));
 
         async Task ExpectAsync(string line, string part)
@@ -49,6 +61,14 @@ public sealed class ServerCommandTests : IDisposable
         }
 
         Task<ConsoleRun> RunAsync(string line) =>
-            ConsoleRun.OfAsync(["grains", "roles", .. line.Split(' ').Select(word => word == "KEY" ? webFile : word), "--endpoint", silo.Address, "--key", authorityFile]);
+            ConsoleRun.OfAsync([
+                "grains",
+                "roles",
+                .. line.Split(' ').Select(word => word == "KEY" ? webFile : word),
+                "--endpoint",
+                silo.Address,
+                "--key",
+                authorityFile,
+            ]);
     }
 }
