@@ -17,7 +17,11 @@ internal static class FileReport
         var results = await Turns.TakeAsync([calls, beside, alone], rounds, async workload =>
         {
             await cluster.Load.SettleAsync();
-            return await cluster.Load.RunAsync(workload);
+            var measured = await cluster.Load.RunAsync(workload);
+            Progress.Report(
+                $"{workload.Kind}: {measured.Rate:N1} a second, beside {measured.Others?.Rate ?? 0:N0} calls"
+            );
+            return measured;
         });
         MarkdownTable.PrintHead(
             "upload",

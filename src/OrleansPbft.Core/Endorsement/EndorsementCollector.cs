@@ -48,7 +48,7 @@ internal sealed class EndorsementCollector(ReplicaContext context, EndorsedServi
         _draft = draft;
         _draftedAt = Now;
         _lastDrafted = draft.Sequence;
-        if (services.CountTried(draft.Batch) < Options.LargeDraftCalls)
+        if (!services.IsLarge(draft.Batch, Options))
             return;
         var peers = Cluster.All.Without(Self);
         var asked = Replica.NeedsState ? peers : _rotation.Next();

@@ -398,7 +398,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     {
         (_draft, _draftedAt) = (Encode(_draftOrder.Sort(requests, _services)), _now);
         var draft = new Draft(_view, _next, _draft, self);
-        var isLarge = _services.CountTried(_draft) >= _options.LargeDraftCalls;
+        var isLarge = _services.IsLarge(_draft, _options);
         output.Add(isLarge ? Effect.Send(self, draft) : Effect.Broadcast(draft));
     }
 

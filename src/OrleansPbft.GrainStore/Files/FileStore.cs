@@ -63,8 +63,12 @@ internal sealed class FileStore(ServiceState state) : BatchFeature
     public byte[]? FindChunk(string id, int index) =>
         state.FindBytes(KeyOf(id, index)) is { } chunk ? Formats.Bytes.Decode(chunk) : null;
 
-    public void PutChunk(string id, int index, ReadOnlySpan<byte> chunk) =>
-        state.PutBytes(KeyOf(id, index), Formats.Bytes.Encode(chunk.ToArray()));
+    public void PutChunk(string id, int index, ReadOnlySpan<byte> chunk)
+    {
+        using var value = MessagePackBuffer.Rent();
+        value.Bytes.WriteBinary(chunk);
+        state.PutBytes(KeyOf(id, index), value.Bytes.WrittenSpan);
+    }
 
     /// <summary>Stores a file's record, and lists the file anew if its expiry has changed.</summary>
     public void Put(string id, StoredFile? before, StoredFile file)

@@ -158,8 +158,12 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         return CompleteCall(call, request, result);
     }
 
-    private OperationResult Transfer(RunningCall call, ReadOnlySpan<byte> operation, ClientId client) =>
-        Done(new FileTransfer(call, client, FileOperation.Decode(operation.ToArray())).Run());
+    private OperationResult Transfer(RunningCall call, ReadOnlySpan<byte> operation, ClientId client)
+    {
+        using var copy = MemoryPool<byte>.Shared.Rent(operation.Length); // spares the large object heap
+        operation.CopyTo(copy.Memory.Span);
+        return Done(new FileTransfer(call, client, FileOperation.Decode(copy.Memory[..operation.Length])).Run());
+    }
 
     private TriedCall CompleteCall(RunningCall call, GrainCall request, OperationResult result)
     {
