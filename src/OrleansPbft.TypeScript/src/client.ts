@@ -2,13 +2,21 @@ import { base64url } from 'jose';
 import { type Bytes, concat, fromHex, hasLoneSurrogate, idBytes, toHex } from './bytes.js';
 import type { Cluster } from './cluster.js';
 import { sha256 } from './crypto.js';
-import { CallExpiredError, CallFailedError, CallIdConflictError, OutcomeUnknownError, RelayError } from './errors.js';
+import {
+  CallExpiredError,
+  CallFailedError,
+  CallIdConflictError,
+  OutcomeUnknownError,
+  RelayError,
+  SealingError,
+} from './errors.js';
 import { type HistoryPage, type HistoryQuery, readHistory, toPage } from './history.js';
 import { toJson } from './json.js';
 import type { Grains, Method } from './openapi.js';
 import { type Proven, readClaims, verifyOutcome } from './outcome.js';
 import type { Relay } from './relay.js';
 import { retry } from './retry.js';
+import { refusePlaintext } from './schema.js';
 import { Semaphore } from './semaphore.js';
 import type { Claims, GrainCall } from './signed-call.js';
 import type { Signer } from './signer.js';
@@ -17,6 +25,7 @@ const defaultLifetimeSeconds = 60;
 const maxLifetimeSeconds = 300;
 const defaultTimeoutMilliseconds = 30_000;
 const maxCallIdLength = 200;
+const sealingFormatVersion = 3;
 const maxTokenLength = 128 << 10;
 /** A relay refuses more from one signer. */
 const maxCallsInFlight = 16;
@@ -136,13 +145,15 @@ export interface Grain<Methods extends Grains[string] = Grains[string]> {
 export class SigningClient<Api extends Grains = Grains> {
   readonly #options: Required<SigningClientOptions>;
   readonly #inFlight = new Semaphore(maxCallsInFlight);
+  readonly #schemas = new Map<string, string>();
+  readonly #readingSchema = new Semaphore(1);
   #relayId: string | undefined;
 
   /**
-   * Sees each call of a grain's method before it is signed, and may throw.
+   * The file of a local cluster does not tell whether it has sealed values.
    * @internal
    */
-  guard: ((call: GrainCall, options: SendOptions) => Promise<void>) | undefined;
+  hasSealer = false;
 
   /**
    * @param options The cluster, the user's key and the relay.
@@ -159,9 +170,18 @@ export class SigningClient<Api extends Grains = Grains> {
     return this.#options;
   }
 
-  /** @internal */
-  readBuiltIn(call: string, args: unknown[], options: SendOptions): Promise<Proven<unknown>> {
-    return this.#read(builtIn(call, ...args), options);
+  /**
+   * Reads what a call needs. The errors must not pass for the outcome of that call.
+   * @internal
+   */
+  async readAhead(call: string, args: string[], options: SendOptions): Promise<unknown> {
+    const { value } = await this.#read(builtIn(call, ...args), options).catch((cause: unknown) => {
+      if (cause instanceof CallFailedError) throw new SealingError(`${cause.message} Nothing was sent.`, { cause });
+      throw cause instanceof OutcomeUnknownError
+        ? new RelayError(`${call} has failed. ${cause.message}`, { cause })
+        : cause;
+    });
+    return value;
   }
 
   /**
@@ -295,7 +315,8 @@ export class SigningClient<Api extends Grains = Grains> {
       throw new RangeError(`A call's id is a string of 1 to ${maxCallIdLength} characters.`);
     const { cluster, signer, lifetimeSeconds } = this.#options;
     const copy = copyOf(request);
-    if (copy.call.grain !== '') await this.guard?.(copy.call, options);
+    if (this.hasSealer || Number(cluster.newest.settings.get('option:FormatVersion')) >= sealingFormatVersion)
+      await this.#refusePlaintext(copy.call, options);
     const relay = (this.#relayId ??= await this.#fetchRelayId(options));
     const exp = Math.floor(Date.now() / 1000 + lifetimeSeconds);
     const token = await signer.createToken(
@@ -307,6 +328,24 @@ export class SigningClient<Api extends Grains = Grains> {
         `A signed call may have ${maxTokenLength} bytes, not ${token.length}. Send less in one call.`,
       );
     return token;
+  }
+
+  /** A read enters the ledger, so the schema of a method is read once, and again only after it has refused a call. */
+  async #refusePlaintext({ grain, call, args }: GrainCall, options: SendOptions): Promise<void> {
+    if (grain === '' || Object.keys(args as object).length === 0) return;
+    const method = `${grain}.${call}`;
+    const read = async () => {
+      const schema = this.#schemas.get(method) ?? String(await this.readAhead('GetSchema', [grain, call], options));
+      this.#schemas.set(method, schema);
+      return schema;
+    };
+    const schema = this.#schemas.get(method) ?? (await this.#readingSchema.run(read, options.signal));
+    try {
+      refusePlaintext(schema, method, args);
+    } catch (refusal) {
+      this.#schemas.delete(method); // an upgrade may have added a member
+      throw refusal;
+    }
   }
 
   async #fetchRelayId(options: SendOptions): Promise<string> {

@@ -1,10 +1,9 @@
 import { hasLoneSurrogate } from './bytes.js';
 import type { SendOptions, SigningClient } from './client.js';
 import { type Sealed, createEnvelope, isDomain, maxReaders, verifyPublication } from './envelope.js';
-import { CallFailedError, OutcomeUnknownError, RelayError, SealingError } from './errors.js';
+import { SealingError } from './errors.js';
 import { asArray, toJson } from './json.js';
 import type { Grains } from './openapi.js';
-import { refusePlaintext } from './schema.js';
 
 export { type Opened, type Sealed, SealingKey } from './envelope.js';
 
@@ -27,15 +26,10 @@ export class Sealer<Api extends Grains = Grains> {
   readonly #answers = new Map<string, { value: unknown; readAt: number }>();
   readonly #versions = new Map<string, number>();
 
-  /**
-   * Make it together with the client. From then on, that client reads the schema of each method that it calls, and
-   * refuses a plaintext in place of a sealed value before it signs.
-   */
+  /** @param client It then refuses a plaintext in place of a sealed value, even in a local cluster. */
   constructor(client: SigningClient<Api>) {
     this.#client = client;
-    client.guard = async ({ grain, call, args }, options) => {
-      refusePlaintext(String(await this.#read(options, 'GetSchema', grain, call)), `${grain}.${call}`, args);
-    };
+    client.hasSealer = true;
   }
 
   /**
@@ -91,13 +85,7 @@ export class Sealer<Api extends Grains = Grains> {
     const [name, readAt] = [JSON.stringify([call, args]), Date.now()];
     const known = this.#answers.get(name);
     if (known && Math.abs(readAt - known.readAt) < lifetimeMilliseconds) return known.value;
-    const { value } = await this.#client.readBuiltIn(call, args, options).catch((cause: unknown) => {
-      // The errors of this read must not pass for the outcome of the call that it prepares.
-      if (cause instanceof CallFailedError) throw new SealingError(`${cause.message} Nothing was sent.`, { cause });
-      throw cause instanceof OutcomeUnknownError
-        ? new RelayError(`${call} has failed. ${cause.message}`, { cause })
-        : cause;
-    });
+    const value = await this.#client.readAhead(call, args, options);
     if (!Array.isArray(value) || value.length > 0) this.#answers.set(name, { value, readAt }); // a key may come soon
     return value;
   }

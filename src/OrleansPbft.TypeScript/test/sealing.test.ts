@@ -113,3 +113,21 @@ test('a plaintext in place of a sealed value is not sent, however deep or misspe
   await tender.call('Offer', { price: sealed, parts, pair: { item1: 'a', item2: sealed } });
   assert.deepEqual(sent, ['Offer']);
 });
+
+test('a client without a sealer refuses a plaintext from FormatVersion 3 on, and reads each schema once', async () => {
+  const send = async (version: string) => {
+    const [fake, sent] = [new FakeCluster(4, { 'option:FormatVersion': version }), [] as string[]];
+    const client = await fake.connect((token) => {
+      const { call } = decodeJwt<{ call: { call: string } }>(token).call;
+      sent.push(call);
+      return fake.receipt(token, returned(call === 'GetSchema' ? JSON.stringify(schema) : 'null'));
+    });
+    const tender = client.grain('Tender', 'lot-7');
+    await Promise.all([tender.call('Close'), tender.call('Offer', { parts: {} }), tender.call('Offer', { parts: {} })]);
+    const [last] = await Promise.allSettled([tender.call('Offer', { price: 'secret' })]);
+    return [last.status, ...sent.sort()];
+  };
+
+  assert.deepEqual(await send('3'), ['rejected', 'Close', 'GetSchema', 'Offer', 'Offer']);
+  assert.deepEqual(await send('2'), ['fulfilled', 'Close', 'Offer', 'Offer', 'Offer']);
+});
