@@ -1,4 +1,3 @@
-using System.Numerics;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.ClientConsole.Tables;
@@ -14,7 +13,7 @@ internal sealed partial class NumberParser(TableFormat format, ColumnForm form)
 
     /// <summary>True if a spreadsheet may have rounded a number of JSON, or has shown less than it stores.</summary>
     public static bool HasTooManyDigits(string number) =>
-        DigitsOf(number).Length > SpreadsheetDigits
+        SchemaType.DigitsOf(number).Length > SpreadsheetDigits
         || number.Split('.', 'E')[0].TrimStart('-', '0').Length > SpreadsheetDigits;
 
     /// <summary>True if a spreadsheet holds a number of JSON exactly. A long integer could not be told from a rounded one.</summary>
@@ -25,7 +24,7 @@ internal sealed partial class NumberParser(TableFormat format, ColumnForm form)
             && !HasTooManyDigits(number)
             && Math.Abs(double.Parse(number, CultureInfo.InvariantCulture)) is > 1e-300 and < 1e15
         )
-        || (number is ['0', '.', ..] && DigitsOf(number) is "");
+        || (number is ['0', '.', ..] && SchemaType.DigitsOf(number) is "");
 
     /// <param name="isTyped">True for a workbook's number, which has a decimal point in every language.</param>
     /// <param name="type">The name of the type in a schema.</param>
@@ -53,7 +52,7 @@ internal sealed partial class NumberParser(TableFormat format, ColumnForm form)
             && !number.Contains('E', StringComparison.Ordinal)
         )
             number = number.TrimEnd('0').TrimEnd('.');
-        return Fits(number, type) ? number
+        return SchemaType.Fits(number, type) ? number
             : isInteger && number.AsSpan().ContainsAny('.', 'E') ? throw new FormatException("is not a whole number.")
             : throw new FormatException($"is too large or too precise for the type {type}, or has the wrong sign.");
     }
@@ -81,33 +80,6 @@ internal sealed partial class NumberParser(TableFormat format, ColumnForm form)
         var digits = string.Concat(whole.Where(char.IsAsciiDigit)).TrimStart('0').PadLeft(1, '0');
         return $"{(text[0] == '-' ? "-" : "")}{digits}{(fraction is "" ? "" : $".{fraction}")}{parts["exponent"].Value.ToUpperInvariant()}";
     }
-
-    private static bool Fits(string number, string type) =>
-        type switch
-        {
-            "sbyte" => Is<sbyte>(number),
-            "byte" => Is<byte>(number),
-            "int16" => Is<short>(number),
-            "uint16" => Is<ushort>(number),
-            "int32" => Is<int>(number),
-            "uint32" => Is<uint>(number),
-            "int64" => Is<long>(number),
-            "uint64" => Is<ulong>(number),
-            "int128" => Is<Int128>(number),
-            "uint128" => Is<UInt128>(number),
-            "biginteger" => !number.AsSpan().ContainsAny('.', 'E'),
-            "single" => float.IsFinite(float.Parse(number, CultureInfo.InvariantCulture)),
-            "double" => double.IsFinite(double.Parse(number, CultureInfo.InvariantCulture)),
-            _ => decimal.TryParse(number, NumberStyles.Float, CultureInfo.InvariantCulture, out var exact)
-                && DigitsOf(exact.ToString(CultureInfo.InvariantCulture)) == DigitsOf(number),
-        };
-
-    private static bool Is<T>(string number)
-        where T : IBinaryInteger<T> =>
-        T.TryParse(number, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out _);
-
-    private static string DigitsOf(string number) =>
-        string.Concat(number.Split('E')[0].Where(char.IsAsciiDigit)).Trim('0');
 
     [GeneratedRegex(
         @"^[+-]?(?<whole>[1-9][0-9]{0,2}(?<group>[.,'’ \u00A0\u202F])[0-9]{3}(\k<group>[0-9]{3})*|[0-9]*)((?<point>[.,])(?<fraction>[0-9]*))?(?<exponent>[eE][+-]?[0-9]{1,4})?\z",

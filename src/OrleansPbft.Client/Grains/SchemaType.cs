@@ -1,3 +1,5 @@
+using System.Numerics;
+
 namespace OrleansPbft.Client;
 
 /// <summary>A type in a schema, such as <c>list&lt;Order&gt;</c> or <c>int64?</c>.</summary>
@@ -53,6 +55,34 @@ internal sealed record SchemaType(string Name, string[] Arguments, bool IsNullab
     public bool FitsInto(SchemaType other) =>
         Arguments.Length == other.Arguments.Length
         && ((Name, other.Name) is ("char", "string") or ("set", "list") || Widens(Name, other.Name));
+
+    /// <summary>True if a type holds a number of JSON, whose exponent has a capital E. Only floating point may round.</summary>
+    public static bool Fits(string number, string type) =>
+        type switch
+        {
+            "sbyte" => Is<sbyte>(number),
+            "byte" => Is<byte>(number),
+            "int16" => Is<short>(number),
+            "uint16" => Is<ushort>(number),
+            "int32" => Is<int>(number),
+            "uint32" => Is<uint>(number),
+            "int64" => Is<long>(number),
+            "uint64" => Is<ulong>(number),
+            "int128" => Is<Int128>(number),
+            "uint128" => Is<UInt128>(number),
+            "biginteger" => !number.AsSpan().ContainsAny('.', 'E'),
+            "single" => float.IsFinite(float.Parse(number, CultureInfo.InvariantCulture)),
+            "double" => double.IsFinite(double.Parse(number, CultureInfo.InvariantCulture)),
+            _ => decimal.TryParse(number, NumberStyles.Float, CultureInfo.InvariantCulture, out var exact)
+                && DigitsOf(exact.ToString(CultureInfo.InvariantCulture)) == DigitsOf(number),
+        };
+
+    public static string DigitsOf(string number) =>
+        string.Concat(number.Split('E')[0].Where(char.IsAsciiDigit)).Trim('0');
+
+    private static bool Is<T>(string number)
+        where T : IBinaryInteger<T> =>
+        T.TryParse(number, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out _);
 
     private static bool Widens(string from, string to) =>
         from == to || Wider.GetValueOrDefault(from, []).Any(wider => Widens(wider, to));

@@ -120,27 +120,45 @@ internal sealed partial class SealedParameters(SchemaLine schema)
                 }
 
                 break;
-            case ({ IsNumber: true }, JsonValue) when Fits($"{node}", type.Name):
-                if (Number().IsMatch($"{node}")) // a table has its numbers as text
-                    node.ReplaceWith(JsonElement.Parse($"{node}"));
+            case ({ IsNumber: true }, JsonValue)
+                when Number().IsMatch($"{node}") && SchemaType.Fits($"{node}".ToUpperInvariant(), type.Name):
+                node.ReplaceWith(JsonElement.Parse($"{node}")); // a table has its numbers as text
                 break;
+            case ({ Name: "single" or "double" }, JsonValue) when $"{node}" is "NaN" or "Infinity" or "-Infinity":
             case ({ Name: "boolean" }, _) when node.GetValueKind() is JsonValueKind.True or JsonValueKind.False:
             case ({ Name: not "boolean", IsNumber: false, Arguments: [] }, _)
-                when node.GetValueKind() == JsonValueKind.String && IsText($"{node}", type):
+                when node.GetValueKind() == JsonValueKind.String && IsText(node, type):
                 break;
             default:
                 throw Refuse(path, $"is not a valid {text}");
         }
     }
 
-    private static bool Fits(string number, string type) =>
-        type is "single" or "double"
-            ? double.TryParse(number, NumberStyles.Float, CultureInfo.InvariantCulture, out _)
-            : Number().IsMatch(number) && (type is "decimal" || !number.AsSpan().ContainsAny(".eE"));
+    private bool IsText(JsonNode text, SchemaType type) =>
+        type.Name switch
+        {
+            "char" => Reads<char>(text),
+            "guid" => Reads<Guid>(text),
+            "byte[]" => Reads<byte[]>(text),
+            "dateonly" => Reads<DateOnly>(text),
+            "timeonly" => Reads<TimeOnly>(text),
+            "datetime" or "datetimeoffset" => Reads<DateTimeOffset>(text),
+            "timespan" => Duration.TryParse($"{text}", out _),
+            _ => schema.FindType(type.Name) is not { Kind: not SchemaKind.Flags } definition
+                || definition.Find(SchemaKind.Value, $"{text}") is not null,
+        };
 
-    private bool IsText(string text, SchemaType type) =>
-        schema.FindType(type.Name) is not { Kind: not SchemaKind.Flags } definition
-        || definition.Find(SchemaKind.Value, text) is not null;
+    private static bool Reads<T>(JsonNode text)
+    {
+        try
+        {
+            return text.Deserialize<T>() is not null;
+        }
+        catch (JsonException)
+        {
+            return false;
+        }
+    }
 
     /// <summary>Lists the members that an object may have; null if the type has no objects, or not this one.</summary>
     private List<SchemaLine>? MembersOf(SchemaType type, JsonObject value)

@@ -329,6 +329,39 @@ public sealed class SealedValueTests : IDisposable
         }
     }
 
+    [Theory]
+    [InlineData("uint32", "4294967295", "-1")]
+    [InlineData("int32", "-5", "2147483648")]
+    [InlineData("decimal", "1.50", "1e40")]
+    [InlineData("double", "NaN", "1e999")]
+    [InlineData("char", "a", "ab")]
+    [InlineData("guid", "0f8fad5b-d9cb-469f-a165-70867728950e", "7")]
+    [InlineData("byte[]", "AQI=", "a b")]
+    [InlineData("dateonly", "2030-01-02", "2.1.2030")]
+    [InlineData("timeonly", "03:04:05", "noon")]
+    [InlineData("datetimeoffset", "2030-01-02T03:04:05+01:00", "2030-02-30T03:04:05+01:00")]
+    [InlineData("timespan", "2.12:00:00", "1h")]
+    public async Task A_caller_without_the_types_seals_no_scalar_that_readers_would_refuse(
+        string type,
+        string valid,
+        string invalid
+    )
+    {
+        SealedParameters parameters = new(
+            SchemaLine
+                .Parse($"grain Safe type=string\n  call Put\n    parameter 0 name=value type=sealed<{type}>\n")
+                .Single()
+        );
+
+        Assert.NotNull(SealedEnvelope.FromJson(JsonElement.Parse((await SealAsync(valid)).Args[0].Json.Span)));
+        await AssertRefusedAsync($"is not a valid {type}", () => SealAsync(invalid));
+
+        Task<GrainCall> SealAsync(string text) =>
+            parameters.SealAsync(new(nameof(Safe), "a", "Put", [JsonSerializer.SerializeToElement(text)]), (json, _) =>
+                Sealer.SealAsync(_tester, json, "Safe/a", ["shop"], null, default)
+            );
+    }
+
     [Fact]
     public async Task Wrong_readers_and_an_old_format_are_clear_errors()
     {
