@@ -156,6 +156,24 @@ public abstract class PageTests(SiloFixture fixture, BrowserFixture browser)
     }
 
     [Fact]
+    public async Task A_sealed_value_shows_its_readers_in_place_of_its_bytes()
+    {
+        await using var page = await Browser.OpenAsync(Silo.Address);
+
+        await page.Page.EvaluateAsync(
+            """
+            async () => document.body.append((await import('./values.js')).showValue({
+              price: { sealedFor: ['bank', 'shop'], envelope: 'AQID' },
+              lookalike: { sealedFor: ['bank'], envelope: 'AQID', note: 'plain' },
+            }))
+            """
+        );
+
+        await Expect(page.Page.Locator(".sealed")).ToHaveTextAsync("sealed for bankshop");
+        await Expect(page.Page.Locator(".sealed .badge")).ToHaveTextAsync(["bank", "shop"]);
+    }
+
+    [Fact]
     public async Task A_phone_has_room_for_a_value_and_offers_the_rest_of_a_clipped_one()
     {
         await using var page = await Browser.OpenAsync(Silo.Address);
