@@ -35,7 +35,11 @@ internal static class FileCommands
             await context.OnAnsweredAsync();
 
             var (client, path) = (grains.Client, $"{type}/{parse.GetRequiredValue(key)}");
-            var purpose = Digest.Of(ServiceJson.Encode((string[])[$"{client.Id}", path, .. domains])).ToHex();
+            // The file's key is sealed once, so an upload must not continue for a replaced key or another cluster's.
+            List<string> parts = [$"{client.Id}", path];
+            foreach (var domain in domains)
+                parts.Add($"{domain} {(await Sealer.GetKeyAsync(client, domain, cancelled)).Key}");
+            var purpose = Digest.Of(ServiceJson.Encode(parts)).ToHex();
             var upload = File.Exists(saved) ? Load(saved, purpose) : null;
             if (upload is null)
             {
@@ -95,7 +99,7 @@ internal static class FileCommands
         });
     }
 
-    /// <summary>Returns null if the saved upload is of another client, grain or readers.</summary>
+    /// <summary>Returns null if the saved upload is of another client or grain, or for other readers' keys.</summary>
     private static FileUpload? Load(string path, string purpose)
     {
         try

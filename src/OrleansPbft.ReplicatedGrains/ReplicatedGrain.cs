@@ -293,7 +293,7 @@ public abstract class ReplicatedGrain : IGrainBase, IGrainInstance
         return UserName.IsValid(name) && clients.DomainOf(name) == caller.Domain && clients.HasName(name);
     }
 
-    /// <summary>Keeps a file that the caller has uploaded for this grain, until the grain deletes it. Repeating this does no harm.</summary>
+    /// <summary>Keeps a file that the caller has uploaded for this grain, until the grain deletes it. That caller may repeat this.</summary>
     /// <returns>The domains that can read the file, in ordinal order; none if it is public.</returns>
     /// <exception cref="OperationRejectedException">
     /// The file has expired, is for another grain or from another caller, or does not match. Or the call is read-only.
@@ -307,7 +307,7 @@ public abstract class ReplicatedGrain : IGrainBase, IGrainInstance
 
     /// <summary>Deletes a file that this grain has accepted. Its uploader's member gets the space back soon after.</summary>
     /// <returns>False if the file is deleted already, or was never accepted.</returns>
-    /// <exception cref="OperationRejectedException">The file is for another grain, or the call is read-only.</exception>
+    /// <exception cref="OperationRejectedException">The file is for another grain or does not match, or the call is read-only.</exception>
     /// <exception cref="ArgumentNullException"><paramref name="file"/> is null.</exception>
     protected bool DeleteFile(FileReference file)
     {

@@ -34,7 +34,7 @@ public sealed class FileUpload
     }
 
     /// <summary>Saves the upload, so that another process with the same client key can continue it.</summary>
-    /// <returns>A text that contains the file's key. Keep it as secret as the file, and delete it after the upload.</returns>
+    /// <returns>A text that contains the file's key. Keep it as secret as the file. Delete it after the upload, or after a reader's key is replaced.</returns>
     public string Export() => Convert.ToBase64String([.. _key, .. _header]);
 
     /// <summary>Encrypts a file, and sends what the replicas lack of it. Its grain must accept it within a day.</summary>

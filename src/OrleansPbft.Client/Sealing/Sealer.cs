@@ -92,6 +92,10 @@ internal sealed class Sealer(ISigner signer, TimeSpan? lifetime = null)
     )
     {
         var sealer = authority.Signer.Sealer;
+        if (key.Find(sealer.Signer.PublicKey.ClientId) is not null)
+            throw new PbftSealingException(
+                "This is the authority's own key, which no reader may get. Name a new file."
+            );
         var before = await FindAsync(authority, domain, cancellationToken);
         if (before?.Verify() is var (old, signer))
         {

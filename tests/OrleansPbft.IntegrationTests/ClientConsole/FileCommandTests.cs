@@ -15,12 +15,12 @@ public sealed class FileCommandTests(TableCommandTests.Cluster cluster) : IClass
         var (path, content) = (cluster.PathOf("scan.pdf"), RandomNumberGenerator.GetBytes(1_000_000));
         string[] upload = ["grains", "upload", "Deed", "a", path, "--public"];
         await File.WriteAllBytesAsync(path, content, Cancelled);
-        await InterruptAsync(upload);
+        await InterruptAsync(cluster.Arguments(upload), path);
         content[0]++;
         await File.WriteAllBytesAsync(path, content, Cancelled);
         Assert.Contains("has changed", (await cluster.RunAsync(upload)).Errors, StringComparison.Ordinal);
 
-        await InterruptAsync(upload);
+        await InterruptAsync(cluster.Arguments(upload), path);
         File.Copy($"{path}.upload", cluster.PathOf("saved"));
         var reference = (await cluster.RunAsync(upload)).Output.Trim();
 
@@ -58,24 +58,19 @@ public sealed class FileCommandTests(TableCommandTests.Cluster cluster) : IClass
     }
 
     /// <summary>Stops the console when it first shows its progress, which makes it ask for the terminal's width.</summary>
-    private async Task InterruptAsync(string[] command)
+    internal static async Task InterruptAsync(string[] arguments, string path)
     {
         using var stop = new CancellationTokenSource();
-        var run = await ConsoleRun.OfAsync(
-            cluster.Arguments(command),
-            TextReader.Null,
-            isTerminal: true,
-            stop: stop,
-            changeIo: io =>
-                io with
+        var run = await ConsoleRun.OfAsync(arguments, TextReader.Null, isTerminal: true, stop: stop, changeIo: io =>
+            io with
+            {
+                Width = () =>
                 {
-                    Width = () =>
-                    {
-                        if (File.Exists($"{command[4]}.upload"))
-                            stop.Cancel();
-                        return 80;
-                    },
-                }
+                    if (File.Exists($"{path}.upload"))
+                        stop.Cancel();
+                    return 80;
+                },
+            }
         );
         Assert.Contains("Uploading [####  ", run.Errors, StringComparison.Ordinal);
         Assert.Contains("Stopped.", run.Errors, StringComparison.Ordinal);

@@ -108,6 +108,23 @@ public sealed class SecrecyTests : IAsyncLifetime
             .Says("\"cost\":1.5", "\"cost\":2");
     }
 
+    [Fact]
+    [Trait("Category", "Nightly")]
+    public async Task An_interrupted_upload_does_not_continue_for_a_replaced_key()
+    {
+        await File.WriteAllBytesAsync(PathOf("scan"), new byte[1_000_000], Cancelled);
+        string[] upload = ["grains", "upload", "Dossier", "7", PathOf("scan"), "--seal-for", "shop"];
+        await FileCommandTests.InterruptAsync(ArgumentsOf("ada", upload), PathOf("scan"));
+        File.Copy(PathOf("shop.sealing"), PathOf("stolen"));
+        await RunAsync("shop", "keys", "sealing", "shop", PathOf("shop.sealing"), "--rotate").Says();
+
+        var file = (await RunAsync("ada", upload)).Output.Trim();
+
+        string[] download = ["grains", "download", file, "--out", PathOf("copy"), "--open-with"];
+        await RunAsync("ada", [.. download, PathOf("stolen")]).Fails("cannot open this value");
+        await RunAsync("ada", [.. download, PathOf("shop.sealing")]).Says("verified");
+    }
+
     private async Task SendFromDotNetAsync(IDossier dossier)
     {
         var finding = await _client.SealAsync(
@@ -126,6 +143,7 @@ public sealed class SecrecyTests : IAsyncLifetime
     private async Task SendFromConsoleAsync()
     {
         await RunAsync("shop", "keys", "sealing", "shop", PathOf("other.sealing")).Fails("which this file lacks");
+        await RunAsync("shop", "keys", "sealing", "shop", PathOf("shop.pem")).Fails("the authority's own key");
         await RunAsync("bank", "keys", "sealing", "shop", PathOf("shop.sealing"))
             .Fails("Only the authority of the domain shop");
         await RunAsync("shop", "keys", "sealing", "shop", PathOf("shop.sealing"), "--rotate").Says("as its number 2");
@@ -279,15 +297,10 @@ public sealed class SecrecyTests : IAsyncLifetime
         RunAsync("ada", ["grains", "load", "Dossier", "File", PathOf("table.csv"), "--key-column", "key", .. options]);
 
     private Task<ConsoleRun> RunAsync(string key, params string[] command) =>
-        ConsoleRun.OfAsync([
-            .. command,
-            "--endpoint",
-            _silo!.Address,
-            "--key",
-            PathOf($"{key}.pem"),
-            "--timeout",
-            "50",
-        ]);
+        ConsoleRun.OfAsync(ArgumentsOf(key, command));
+
+    private string[] ArgumentsOf(string key, string[] command) =>
+        [.. command, "--endpoint", _silo!.Address, "--key", PathOf($"{key}.pem"), "--timeout", "50"];
 
     private async Task StartAsync(string directory)
     {

@@ -19,12 +19,7 @@ internal sealed class FileFeature : CheckedFeature
     {
         var transaction = grain.Transaction;
         var file = FindOwn(grain, reference, "accept a file") ?? throw Missing(reference.Id);
-        if (!file.IsComplete || file.Length != reference.Length || file.Digest != reference.Digest)
-            throw new OperationRejectedException(
-                $"The file {reference.Id} is incomplete, or does not match its reference."
-            );
-        if (file.Expiry is null)
-            return file.Readers;
+        // Also for a file that the grain has, or anybody could pass that off as their own.
         if (
             transaction.Caller != file.Uploader
             || (file.Readers is not [] && file.Sender != transaction.CallerInfo?.Name)
@@ -32,7 +27,8 @@ internal sealed class FileFeature : CheckedFeature
             throw new OperationRejectedException(
                 $"Only a call of its uploader can have the file {reference.Id} accepted."
             );
-        new FileStore(transaction.State).Put(reference.Id, file, file with { Expiry = null });
+        if (file.Expiry is not null)
+            new FileStore(transaction.State).Put(reference.Id, file, file with { Expiry = null });
         return file.Readers;
     }
 
@@ -105,10 +101,15 @@ internal sealed class FileFeature : CheckedFeature
         grain.Transaction.RequireWriter(change);
         GrainMeter.Charge(GrainPrices.StepsPerRecord);
         var file = new FileStore(grain.Transaction.State).Find(reference.Id);
-        return file is null || file.Path == grain.Path
+        if (file is not null && file.Path != grain.Path)
+            throw new OperationRejectedException(
+                $"The file {reference.Id} was uploaded for {file.Grain}, and not for {grain.Path}."
+            );
+        // A grain compares whole references, so one with only the same id must not name the file.
+        return file is null || (file.IsComplete && file.Length == reference.Length && file.Digest == reference.Digest)
             ? file
             : throw new OperationRejectedException(
-                $"The file {reference.Id} was uploaded for {file.Grain}, and not for {grain.Path}."
+                $"The file {reference.Id} is incomplete, or does not match its reference."
             );
     }
 

@@ -23,6 +23,8 @@ internal sealed class FileTransfer(RunningCall call, ClientId client, FileOperat
             throw new OperationRejectedException(refusal);
         if (file is not null && file.Uploader != operation.Sender)
             throw new OperationRejectedException($"Another key uploads the file {operation.Id}.");
+        if (file is not null)
+            ordered.ChargeTo(file.Member); // who gets the space back, though the uploader may have a name by now
 
         var next = file;
         if (operation.Previous == default && file is not { Expiry: null })

@@ -86,6 +86,9 @@ public sealed class FileTests
         );
         await FailsAsync<PbftOperationException>("has not sealed it", () => SendAsync(upload, Content(10)));
         await ada.GetGrain<IBinder>("a").Attach(file);
+        await ada.GetGrain<IBinder>("a").Attach(file);
+        await FailsAsync<PbftOperationException>("its uploader", () => Binder.Attach(file));
+        await FailsAsync<PbftOperationException>("does not match", () => Binder.Detach(new(file.Id, 1, file.Digest)));
         await FailsAsync<PbftOperationException>("uploaded for Binder/a", () =>
             _tester.GetGrain<IBinder>("b").Detach(file)
         );
