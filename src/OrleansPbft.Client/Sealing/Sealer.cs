@@ -102,7 +102,7 @@ internal sealed class Sealer(ISigner signer, TimeSpan? lifetime = null)
             if (key.Find(old.ClientId) is null && !replacesLostKey)
                 throw new PbftSealingException(
                     $"{domain} has published the sealing key {old.Fingerprint}, which this file lacks, so it cannot open the existing values. "
-                        + "Use the file with that key. If it is lost, add --replace-lost or replacesLostKey."
+                        + "Use the file with that key. If it is lost, add --replace-lost (in a program, replacesLostKey)."
                 );
             if (old == key.PublicKey && signer == sealer.Signer.PublicKey)
                 return before;
