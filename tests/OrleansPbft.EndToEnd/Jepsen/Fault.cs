@@ -1,7 +1,7 @@
 namespace OrleansPbft.EndToEnd.Jepsen;
 
 /// <summary>
-/// The faults that the nemesis (Jepsen's term for the fault injector) can cause. docs/internals/testing.md describes
+/// The faults that the nemesis (Jepsen's term for the fault injector) can cause. tests/README.md describes
 /// each.
 /// </summary>
 internal enum FaultKind

@@ -3,7 +3,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd.Jepsen;
 
-/// <summary>The settings of a run. docs/internals/testing.md lists their environment variables.</summary>
+/// <summary>The settings of a run. tests/README.md lists their environment variables.</summary>
 /// <param name="Duration">After this time no further round begins, except for the opening ones.</param>
 /// <param name="Seed">The seed of the rounds.</param>
 /// <param name="Kinds">The faults that the nemesis uses.</param>

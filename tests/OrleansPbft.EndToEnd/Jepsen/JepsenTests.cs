@@ -6,7 +6,7 @@ namespace OrleansPbft.EndToEnd.Jepsen;
 
 /// <summary>
 /// A test after the model of Jepsen: workloads call a real federation while a nemesis breaks it, and checkers then
-/// examine the history. <c>eng/nightly faults</c> runs it, and docs/internals/testing.md describes it.
+/// examine the history. <c>eng/nightly faults</c> runs it, and tests/README.md describes it.
 /// </summary>
 [Trait("Category", "Nightly")]
 [Trait("Category", "Jepsen")]

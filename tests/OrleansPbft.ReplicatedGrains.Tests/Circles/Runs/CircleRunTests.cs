@@ -7,7 +7,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
-/// <summary>Generated runs of circles under faults (docs/internals/testing.md#circles).</summary>
+/// <summary>Generated runs of circles under faults (tests/README.md#circles).</summary>
 [Trait("Category", "Long")]
 public sealed class CircleRunTests
 {

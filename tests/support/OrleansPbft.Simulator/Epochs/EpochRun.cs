@@ -10,7 +10,7 @@ using OrleansPbft.Storage;
 
 namespace OrleansPbft.Simulator.Epochs;
 
-/// <summary>One run of a cluster whose configuration changes under load (docs/internals/testing.md#epochs).</summary>
+/// <summary>One run of a cluster whose configuration changes under load (tests/README.md#epochs).</summary>
 internal sealed class EpochRun : Observer, IDisposable
 {
     private const int MaxAddresses = 96;
