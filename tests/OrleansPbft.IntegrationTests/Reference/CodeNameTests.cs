@@ -55,6 +55,7 @@ public sealed partial class CodeNameTests
             "README.md",
             "ARCHITECTURE.md",
             "CONTRIBUTING.md",
+            "tests/README.md",
             .. ShippedSource
                 .Files("docs", "*.md")
                 .Where(static page => Path.GetFileName(page) != "typescript-api.md")
