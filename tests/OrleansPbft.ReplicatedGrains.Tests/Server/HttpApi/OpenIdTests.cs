@@ -126,7 +126,7 @@ public sealed partial class OpenIdTests : IDisposable
             ("""{"sub":null}""", "not one valid name"),
             ("""{"sub":null,"SUB":"ada"}""", "not one valid name"),
             ("""{"sub":""}""", "not one valid name"),
-            ("""{"sub":["ada","bob"]}""", "not one valid name"),
+            ("""{"sub":["ada","bob"]}""", "not a signed JWT"),
             ("""{"sub":"ada\u200b"}""", "not one valid name"),
         ];
         foreach (var (claims, reason) in cases)
