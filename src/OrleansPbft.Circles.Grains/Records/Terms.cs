@@ -40,7 +40,7 @@ internal sealed record Terms(int Version, Digest Previous, int Needed, Signatory
         || Signatories.DistinctBy(static one => one.Key).Count() < Signatories.Length
             ? "Each participant needs a name and keys of its own."
         : Needed <= Parties.Count() / 2 || Needed > Parties.Count()
-            ? $"With {Parties.Count()} parties, {(Parties.Count() / 2) + 1} to {Parties.Count()} must be needed to confirm a call."
+            ? $"A call must need more than half of the parties, and at most all {Parties.Count()}."
         : null;
 }
 

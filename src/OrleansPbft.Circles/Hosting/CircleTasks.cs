@@ -93,7 +93,7 @@ internal static class CircleTasks
 
     private static string[] Describe(Charter charter) =>
         [
-            $"circle {charter.Circle}, version {charter.Version}; {charter.Needed} parties confirm each call",
+            $"circle {charter.Circle}, version {charter.Version}; confirmations for each call: {charter.Needed}",
             .. charter.Participants.Select(static one =>
                 $"  {(one.IsGuest ? "guest" : "party")} {one.Name}, roles: {string.Join(", ", one.Roles.DefaultIfEmpty("none"))}"
             ),

@@ -93,7 +93,7 @@ public sealed class CharterTests : IDisposable
     public void A_draft_is_refused_with_its_reason()
     {
         Assert.Contains("must be one of the charter's parties", Refusal(() => Charter.Draft(_guest, All, "p")));
-        Assert.Contains("2 to 2 must be needed", Refusal(() => Charter.Draft(_alpha, All, "p", needed: 1)));
+        Assert.Contains("and at most all 2.", Refusal(() => Charter.Draft(_alpha, All, "p", needed: 1)));
         Assert.Contains(
             "of its own",
             Refusal(() => Charter.Draft(_alpha, [All[0], All[0] with { Name = "twin" }], "p"))
