@@ -202,6 +202,8 @@ internal sealed partial class CircleGrain(
     /// <summary>Otherwise the last party to confirm would pay for the rows of all callers.</summary>
     private void ChargeTo(string? member)
     {
+        if (Runtime.CallId is not null)
+            throw Refuse("This call cannot have an id, because another member would pay for keeping its result.");
         Runtime.Ordered.ChargeTo(member);
         Runtime.Call!.Runner.SetDeleter(member);
     }

@@ -5,7 +5,8 @@ namespace OrleansPbft.Circles;
 /// One submission is sent at a time, so the calls that arrive meanwhile share the next one, with its signatures and its
 /// votes. If an entry is not agreed, its calls are sent again in halves, so that only the guilty one fails.
 /// </remarks>
-internal sealed class CircleCaller(CircleChannel channel, Func<Keyring> keyring, TimeProvider time)
+/// <param name="findSeat">Returns null for terms under which no call may be sealed.</param>
+internal sealed class CircleCaller(CircleChannel channel, Func<Terms, Seat?> findSeat, TimeProvider time)
 {
     /// <summary>With its padding, a submission of this size stays within <see cref="CircleLimits.MaxMessageBytes"/>.</summary>
     public const int MaxCallBytes = 168 << 10;
@@ -185,7 +186,7 @@ internal sealed class CircleCaller(CircleChannel channel, Func<Keyring> keyring,
     {
         lock (_gate)
         {
-            var seat = keyring().SeatIn(state.Terms);
+            var seat = findSeat(state.Terms);
             if (_sending?.Requests.All(static one => one.Task.IsCompleted) == true)
                 _sending = null;
             // The cluster would refuse it now, and its next view ends this wait.
@@ -345,8 +346,8 @@ internal sealed class CircleCaller(CircleChannel channel, Func<Keyring> keyring,
             ?? _lastFailure?.Message
             ?? (
                 view is null ? "The cluster has not answered, or no party has founded the circle yet."
-                : keyring().SeatIn(view.State.Terms) is null
-                    ? $"The circle has the charter {view.State.Terms.Digest.ToHex()}. Get that file from a party."
+                : findSeat(view.State.Terms) is null
+                    ? $"The circle has the charter {view.State.Terms.Digest.ToHex()}, version {view.State.Terms.Version}. If yours is older, get that file from a party. Otherwise wait for the renewal."
                 : silent is [_, ..]
                     ? $"It waits for the host of {string.Join(" and ", silent)}{(view.State.Next is null ? "" : ", in a renewal")}."
                 : "No party is silent, so the circle is busy, or the cluster refuses its outcomes. 'pbft doctor' says more."

@@ -28,6 +28,8 @@ internal sealed class CircleChannel(IPbftClient cluster, string circle)
     /// <summary>A view brings the calls of the entries after this.</summary>
     public long CallsAfter { get; set; } = long.MaxValue;
 
+    public void ForgetView() => _view = null;
+
     public Signed Sign<T>(CircleKeys keys, Terms terms, T message)
         where T : IStoredRecord<T> => Signed.Create(message, keys.Signing, terms.Digest, cluster.Id);
 

@@ -13,7 +13,8 @@ public sealed class CircleGuest : IAsyncDisposable, ICircleEndpoint
     private readonly CircleCaller _caller;
     private readonly Loop _watching = new();
     private readonly CancellationTokenSource _ending = new();
-    private volatile Keyring _keyring;
+    private readonly Lock _gate = new();
+    private volatile Seat _seat;
     private Task _running = Task.CompletedTask;
 
     internal CircleGuest(IPbftClient cluster, Charter charter, CircleKeys keys, TimeProvider? time = null)
@@ -21,16 +22,20 @@ public sealed class CircleGuest : IAsyncDisposable, ICircleEndpoint
         ArgumentNullException.ThrowIfNull(cluster);
         ArgumentNullException.ThrowIfNull(charter);
         ArgumentNullException.ThrowIfNull(keys);
-        _keyring = Keyring.Of(charter, keys);
+        _seat = Seat.Of(charter, keys);
         Channel = new(cluster, charter.Circle);
-        _caller = new(Channel, () => _keyring, time ?? TimeProvider.System);
+        _caller = new(
+            Channel,
+            terms => terms.Digest == _seat.Charter.Terms.Digest ? _seat : null,
+            time ?? TimeProvider.System
+        );
         _caller.Admitted += _watching.Wake;
         Channel.Changed += () =>
         {
             if (Channel.View is not null)
                 _caller.Sending.Wake();
         };
-        Client = new CircleClient(this, _keyring.Seats[0].Name, time ?? TimeProvider.System);
+        Client = new CircleClient(this, _seat.Name, time ?? TimeProvider.System);
     }
 
     /// <summary>The client for private grains.</summary>
@@ -68,9 +73,15 @@ public sealed class CircleGuest : IAsyncDisposable, ICircleEndpoint
 
     Task<BundleAnswer> ICircleEndpoint.SubmitAsync(Bytes[] operations, CancellationToken cancellationToken)
     {
-        var answer = _caller.SubmitAsync(operations, Timeout, cancellationToken);
-        _watching.Wake();
-        return answer;
+        lock (_gate)
+        {
+            // An idle guest watches nothing. After a renewal, a former party could read what it seals by its old view.
+            if (!_caller.IsWaiting)
+                Channel.ForgetView();
+            var answer = _caller.SubmitAsync(operations, Timeout, cancellationToken);
+            _watching.Wake();
+            return answer;
+        }
     }
 
     Task<BundleAnswer> ICircleEndpoint.QueryAsync(Bytes[] operations, CancellationToken cancellationToken) =>
@@ -79,10 +90,10 @@ public sealed class CircleGuest : IAsyncDisposable, ICircleEndpoint
     Task ICircleEndpoint.WaitAsync(Bytes operation, CancellationToken cancellationToken) =>
         Task.Delay(GrainClient.PollInterval, cancellationToken);
 
-    /// <summary>Adds the circle's next charter, with new keys if it has any.</summary>
+    /// <summary>Replaces the charter, and the keys if there are new ones. Calls wait until it is in force.</summary>
     internal void Accept(Charter next, CircleKeys? keys = null)
     {
-        _keyring = _keyring.With(next, keys);
+        _seat = Seat.Of(next, keys ?? _seat.Keys);
         _caller.Sending.Wake();
     }
 

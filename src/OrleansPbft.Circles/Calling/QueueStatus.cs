@@ -15,7 +15,9 @@ internal sealed record PartyStatus(
 );
 
 /// <summary>What anybody can read of a circle. It counts entries, each of which may have many calls.</summary>
+/// <param name="Fingerprint">That of the charter in force.</param>
 internal sealed record QueueStatus(
+    string Fingerprint,
     long Settled,
     long Waiting,
     DateTimeOffset? OldestWaiting,
@@ -48,7 +50,14 @@ internal sealed record QueueStatus(
                 HasApproved: state.ApprovalOf(party.Key) is not null
             );
         var since = oldest is null ? (DateTimeOffset?)null : new Instant(oldest.Entry.Time).ToDateTimeOffset();
-        return new(head.Number, state.Last - head.Number, since, head.Failures, [.. parties]);
+        return new(
+            state.Terms.Digest.ToHex(),
+            head.Number,
+            state.Last - head.Number,
+            since,
+            head.Failures,
+            [.. parties]
+        );
     }
 
     /// <summary>Says who has computed what for an entry that was not agreed, and who must update.</summary>

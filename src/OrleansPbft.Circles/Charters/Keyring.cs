@@ -13,7 +13,13 @@ internal sealed record Seat(
     CallCipher Own,
     CircleCipher? Cipher = null,
     CircleCipher? PreviousCipher = null
-);
+)
+{
+    /// <exception cref="ArgumentException">The charter does not have these keys.</exception>
+    public static Seat Of(Charter charter, CircleKeys keys) =>
+        charter.Open(keys)
+        ?? throw new ArgumentException("The charter does not have these keys. Check that it has your card.");
+}
 
 /// <summary>The charters and keys that a participant's operator has accepted. None ever comes from the cluster. Immutable.</summary>
 internal sealed record Keyring(
@@ -22,18 +28,7 @@ internal sealed record Keyring(
     ImmutableList<Seat> Seats
 )
 {
-    /// <exception cref="ArgumentException">The charter does not have these keys.</exception>
-    public static Keyring Of(Charter charter, CircleKeys keys) =>
-        new(
-            [charter],
-            [keys],
-            [
-                charter.Open(keys)
-                    ?? throw new ArgumentException(
-                        "The charter does not have these keys. Check that it has your card."
-                    ),
-            ]
-        );
+    public static Keyring Of(Charter charter, CircleKeys keys) => new([charter], [keys], [Seat.Of(charter, keys)]);
 
     /// <exception cref="ArgumentException">The charter is of another circle.</exception>
     public Keyring With(Charter charter, CircleKeys? keys)

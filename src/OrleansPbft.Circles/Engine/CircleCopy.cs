@@ -4,11 +4,11 @@ using RecordCodec = OrleansPbft.GrainStore.RecordCodec;
 namespace OrleansPbft.Circles;
 
 /// <summary>Where a host is in its circle's history.</summary>
-/// <param name="Charter">The digest of the terms, whose secret the summary belongs to.</param>
-internal sealed record Position(Digest Charter, Head Head, Summary Summary) : IArrayRecord<Position>
+/// <param name="Terms">Those whose secret the summary belongs to.</param>
+internal sealed record Position(Terms Terms, Head Head, Summary Summary) : IArrayRecord<Position>
 {
     public static Position Map(ref RecordCodec c, Position? r) =>
-        new(c.OfDigest("charter"u8, r?.Charter), c.Of("head"u8, r?.Head), c.Of("summary"u8, r?.Summary));
+        new(c.Of("terms"u8, r?.Terms), c.Of("head"u8, r?.Head), c.Of("summary"u8, r?.Summary));
 }
 
 /// <summary>A call that was running when its host's process ended.</summary>
@@ -21,15 +21,20 @@ internal sealed record Crash(Digest Content, int Call) : IArrayRecord<Crash>
 
 /// <summary>What a host must remember although its rows are saved only now and then.</summary>
 /// <param name="Number">The newest entry that it has seen settled.</param>
-internal sealed record Marks(string Circle, long Number, Digest Digest, Crash[] Crashes) : IArrayRecord<Marks>
+/// <param name="Version">That of the charter after this entry.</param>
+/// <param name="Written">The <see cref="Summary.Number"/> after this entry. Unlike the head, replicas cannot forge it.</param>
+internal sealed record Marks(string Circle, long Number, Digest Digest, int Version, long Written, Crash[] Crashes)
+    : IArrayRecord<Marks>
 {
-    public static Marks None { get; } = new("", 0, Digest.Zero, []);
+    public static Marks None { get; } = new("", 0, Digest.Zero, 0, 0, []);
 
     public static Marks Map(ref RecordCodec c, Marks? r) =>
         new(
             c.Of("circle"u8, r?.Circle),
             c.Of("number"u8, r?.Number),
             c.OfDigest("digest"u8, r?.Digest),
+            c.Of("version"u8, r?.Version),
+            c.Of("written"u8, r?.Written),
             c.Of("crashes"u8, r?.Crashes)
         );
 }
@@ -156,7 +161,7 @@ internal sealed class CircleCopy : IDisposable
             _readers[space] = null;
     }
 
-    /// <summary>Moves the rows to a folder of their own, and starts empty. Returns that folder; null for a copy in memory.</summary>
+    /// <summary>Moves the rows to a folder of their own, and starts without any. Returns that folder; null for a copy in memory.</summary>
     public string? SetAside()
     {
         lock (_gate)
@@ -179,7 +184,6 @@ internal sealed class CircleCopy : IDisposable
 
             Array.Clear(_readers);
             _storage = OpenStorage();
-            Marks = Marks.None with { Circle = Marks.Circle };
             return kept;
         }
     }

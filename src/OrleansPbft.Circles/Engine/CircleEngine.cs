@@ -65,7 +65,11 @@ internal sealed class CircleEngine : ICircleEndpoint, IDisposable
         copy.NoteCrash();
         Channel = new(cluster, charter.Circle) { After = copy.Marks.Number, CallsAfter = 0 };
         _confirmer = new(Channel, _time);
-        _caller = new(Channel, () => _keyring, _time) { FindProblem = () => Follower.Obstacle };
+        // A former party can read what is sealed under an earlier charter, and the follower may not have seen the view yet.
+        _caller = new(Channel, terms => terms.Version < copy.Marks.Version ? null : _keyring.SeatIn(terms), _time)
+        {
+            FindProblem = () => Follower.Obstacle,
+        };
         _caller.Admitted += _following.Wake;
         Channel.Changed += () =>
             Array.ForEach([_following, _caller.Sending, _confirmer.Sending], static loop => loop.Wake());
@@ -134,7 +138,7 @@ internal sealed class CircleEngine : ICircleEndpoint, IDisposable
         try
         {
             return Follower.Status.State == HostState.RolledBack
-                ? Follower.SetAside()
+                ? Follower.AcceptRollback()
                 : throw new InvalidOperationException("The circle was not rolled back.");
         }
         finally

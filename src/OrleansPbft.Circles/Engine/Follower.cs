@@ -129,11 +129,17 @@ internal sealed class Follower(
     }
 
     /// <inheritdoc cref="CircleCopy.SetAside"/>
-    public string? SetAside()
+    public string? AcceptRollback()
+    {
+        var kept = SetAside();
+        (copy.Marks, channel.After) = (Marks.None with { Circle = copy.Marks.Circle }, 0);
+        return kept;
+    }
+
+    private string? SetAside()
     {
         Save();
         DropRows();
-        channel.After = 0;
         return copy.SetAside();
     }
 
@@ -141,13 +147,24 @@ internal sealed class Follower(
     private async Task<bool> TryFollowAsync(Keyring keyring, QueueView? view, CancellationToken cancellationToken)
     {
         var seen = copy.Marks;
-        if ((view?.Head.Number ?? 0) < seen.Number || (view?.Find(seen.Number)?.After ?? seen.Digest) != seen.Digest)
+        var isOfOlderCharter = view?.State.Terms.Version < seen.Version;
+        if (
+            isOfOlderCharter
+            || (view?.Head.Number ?? 0) < seen.Number
+            || (view?.Find(seen.Number)?.After ?? seen.Digest) != seen.Digest
+            || (_status.State == HostState.RolledBack && view?.State.First > seen.Number) // the others have gone on
+        )
         {
             Stop(
                 HostState.RolledBack,
                 $"The circle was rolled back: the cluster lacks entry {seen.Number}, which this host has seen settled. It has {view?.Head.Number ?? 0} entries. If the members have recovered the cluster, accept the rollback. Until then, this host answers reads from its own copy."
+                    + (
+                        isOfOlderCharter
+                            ? " The circle is back at an earlier charter, whose parties could then read new calls."
+                            : ""
+                    )
             );
-            var own = keyring.Seats.Find(one => one.Charter.Terms.Digest == _rows?.Position!.Charter);
+            var own = keyring.Seats.Find(one => one.Charter.Terms.Digest == _rows?.Position!.Terms.Digest);
             if (own?.Charter.Program == program && _rows!.Position!.Head.Number == seen.Number)
                 IsCurrent = await RunAsync(own, static _ => true);
             return true;
@@ -233,8 +250,11 @@ internal sealed class Follower(
 
     private async Task<bool> TryLoadAsync(QueueView view, CircleCipher cipher, CancellationToken cancellationToken)
     {
-        var (state, loader) = (view.State, new RowLoader(channel, cipher, view.State.Terms, cancellationToken));
-        var isOfCharter = _rows?.Position!.Charter == state.Terms.Digest;
+        var (state, loader) = (
+            view.State,
+            new RowLoader(channel, cipher, view.State.Terms, copy.Marks.Written, cancellationToken)
+        );
+        var isOfCharter = _rows?.Position!.Terms.Digest == state.Terms.Digest;
         if (isOfCharter && !_isVerified && !(_isVerified = _rows!.Verify(cipher)))
             throw new DamagedStateException();
         if (isOfCharter && _rows!.Position!.Head.Number == view.Head.Number)
@@ -254,7 +274,7 @@ internal sealed class Follower(
             SetAside();
         var restored = SettledRows.CreateBeside(copy, _rows);
         Report(0);
-        if (!await loader.TryRestoreAsync(restored, _rows?.Position, Report))
+        if (!await loader.TryRestoreAsync(restored, Report))
             return false;
         restored.Save(replacesOthers: true);
         (_rows, _isVerified) = (restored, true);
@@ -401,9 +421,15 @@ internal sealed class Follower(
 
     private void OnMoved()
     {
-        var head = _rows!.Position!.Head;
+        var (terms, head, summary) = _rows!.Position!;
         if (head.Number > copy.Marks.Number)
-            copy.Marks = copy.Marks with { Number = head.Number, Digest = head.Digest };
+            copy.Marks = copy.Marks with
+            {
+                Number = head.Number,
+                Digest = head.Digest,
+                Version = terms.Version,
+                Written = summary.Number,
+            };
         channel.After = copy.Marks.Number;
         _status = _status with { Settled = head.Number, Rows = _rows.Buffer.Count };
     }

@@ -128,7 +128,7 @@ internal sealed class Overlay(SettledRows rows, Seat seat, GrainClasses classes,
         );
         var outcome = OutcomeParts.Of(changes.Select(change => cipher.Seal(change.After)), last);
         Position after = new(
-            before.Charter,
+            before.Terms,
             before.Head.Settle(slot, outcome.Digest, last.Summary, outcome.Count),
             summary
         );

@@ -5,10 +5,12 @@ namespace OrleansPbft.Circles;
 /// The methods throw an <see cref="InvalidDataException"/> unless the rows have the head's keyed digest, and change the
 /// host's rows only afterwards. They give up if the circle moves on too fast, and the host then begins again.
 /// </remarks>
+/// <param name="written">See <see cref="Marks.Written"/>.</param>
 internal sealed class RowLoader(
     CircleChannel channel,
     CircleCipher cipher,
     Terms terms,
+    long written,
     CancellationToken cancellationToken
 )
 {
@@ -23,13 +25,12 @@ internal sealed class RowLoader(
         var start = table.Save();
         if (!await TryFollowAsync(head.LogEnd, cells => Apply(cells, table)))
             return false;
-        rows.Commit(table.ChangesSince(start), Verify(head, rows.Position));
+        rows.Commit(table.ChangesSince(start), Verify(head));
         return true;
     }
 
     /// <summary>Reads all rows into empty ones, while the circle goes on. Returns false if the log has not kept up.</summary>
-    /// <param name="before">That of the rows which these replace; null for none.</param>
-    public async Task<bool> TryRestoreAsync(SettledRows rows, Position? before, Action<long> onProgress)
+    public async Task<bool> TryRestoreAsync(SettledRows rows, Action<long> onProgress)
     {
         // The log is applied up to each page, so the rows that were read so far are always those of one moment.
         for (var after = ""; ; onProgress(rows.Buffer.Count))
@@ -50,7 +51,7 @@ internal sealed class RowLoader(
         var view = await channel.ReadViewAsync(cancellationToken);
         if (view?.State.Terms.Digest != terms.Digest || !await TryFollowAsync(view.Head.LogEnd, Commit))
             return false;
-        rows.Commit([], Verify(view.Head, before));
+        rows.Commit([], Verify(view.Head));
         return true;
 
         void Commit(Cell[] cells)
@@ -82,11 +83,11 @@ internal sealed class RowLoader(
             _sum = cipher.Toggle(_sum, new RowChange(table.Apply(row) ?? Row.Removal(row.KeySpan), row));
     }
 
-    private Position Verify(Head head, Position? before)
+    private Position Verify(Head head)
     {
         var summary = cipher.OpenSummary(head, terms);
         return summary.Sum != _sum ? throw CircleCipher.Damaged("lacks rows, or has old ones")
-            : summary.Number < before?.Summary.Number ? throw CircleCipher.Damaged("has older rows than this host")
-            : new(terms.Digest, head, summary);
+            : summary.Number < written ? throw CircleCipher.Damaged("has older rows than this host has seen")
+            : new(terms, head, summary);
     }
 }

@@ -73,9 +73,9 @@ internal sealed class CircleFolder : IDisposable
             ? [.. Directory.GetFiles(Charters, "*.json").Select(Charter.Load).OrderBy(static one => one.Version)]
             : [];
 
-    /// <summary>Keeps a charter for all later starts. Another draft of its version is no longer approved.</summary>
+    /// <summary>Finds this folder's place in a charter that it can accept; null if it leaves the circle.</summary>
     /// <exception cref="InvalidDataException">It is the charter of another circle, or of other participants.</exception>
-    public void Accept(Charter charter)
+    public CircleParticipant? Check(Charter charter)
     {
         var accepted = ReadCharters();
         if (accepted is [var first, ..] && first.Circle != charter.Circle)
@@ -83,13 +83,25 @@ internal sealed class CircleFolder : IDisposable
                 $"{Location} belongs to the circle {first.Circle}, but this is the charter of {charter.Circle}. Give each circle a folder of its own."
             );
         _ = Newest;
-        // A party that leaves accepts a charter without itself.
-        if (FindIn(charter.Participants) is null && !Array.Exists(accepted, old => old.Version == charter.Version - 1))
-            throw new InvalidDataException(
+        var self = FindIn(charter.Participants)?.Self;
+        var before = Array.Find(accepted, old => old.Terms.Digest == charter.Terms.Previous);
+        return (self, FindIn(before?.Participants ?? [])?.Self) switch
+        {
+            (null, not { IsGuest: false }) => throw new InvalidDataException(
                 $"The charter has no keys of {Location}. Give its drafter your card, and ask for another charter."
-            );
+            ),
+            ({ IsGuest: true }, { IsGuest: false }) => throw new InvalidDataException(
+                $"The host in {Location} must approve this renewal as a party. To become a guest, create keys in another folder, and ask for a charter with that card."
+            ),
+            _ => self,
+        };
+    }
+
+    /// <summary>Keeps a charter for all later starts. Another draft of its version is no longer approved.</summary>
+    public void Accept(Charter charter)
+    {
         var file = Path.Combine(PrivateFiles.CreateDirectory(Charters).FullName, $"{charter.Version}.json");
-        if (Array.Find(accepted, old => old.Version == charter.Version) is { } rival)
+        if (Array.Find(ReadCharters(), old => old.Version == charter.Version) is { } rival)
         {
             if (rival.Fingerprint == charter.Fingerprint)
                 return;

@@ -71,10 +71,14 @@ internal static class CircleTasks
         if (task.Charter is null)
             return null;
         var charter = Charter.Load(task.Charter);
+        using var folder = new CircleFolder(task.Folder);
+        // An equal fingerprint protects nobody whose card was replaced, or was swapped with another.
+        var self = folder.Check(charter);
         if (task.Fingerprint is null)
             return new(
                 [
                     .. Describe(charter),
+                    self is null ? "With this charter, you leave the circle." : $"Your keys are those of {self.Name}.",
                     "Nothing was accepted. If you agree, and each party has told you the same fingerprint, add --fingerprint.",
                 ],
                 null
@@ -86,7 +90,6 @@ internal static class CircleTasks
                 ],
                 null
             );
-        using var folder = new CircleFolder(task.Folder);
         folder.Accept(charter);
         return null;
     }

@@ -49,13 +49,10 @@ internal sealed partial class HostService : BackgroundService, IGrainServiceObse
             );
             (_charter, _name) = (charters[^1], own.Self.Name);
             var classes = new GrainClasses(program.Classes, services);
-            var others = charters.Where(charter => charter != own.Charter);
             IPbftClient client;
             if (own.Self.IsGuest)
             {
                 var guest = new CircleGuest(cluster, own.Charter, own.Keys, time: null);
-                foreach (var other in others)
-                    guest.Accept(other, folder.FindIn(other.Participants)?.Keys);
                 (client, _run) = (guest.Client, guest.RunAsync);
             }
             else
@@ -69,7 +66,7 @@ internal sealed partial class HostService : BackgroundService, IGrainServiceObse
                         OnCall = new CircleSpans().OnRun,
                     }
                 );
-                foreach (var other in others)
+                foreach (var other in charters.Where(charter => charter != own.Charter))
                     _engine.Accept(other, folder.FindIn(other.Participants)?.Keys);
                 (client, _run) = (_engine.Client, _engine.RunAsync);
                 CircleMetrics.Observe(services.GetRequiredService<IMeterFactory>().Create(PbftTelemetry.Name), () =>
@@ -192,12 +189,10 @@ internal sealed partial class HostService : BackgroundService, IGrainServiceObse
         var oldest = Math.Max(0, (DateTimeOffset.UtcNow - queue?.OldestWaiting)?.TotalSeconds ?? 0);
         return new(
             _charter.Circle,
-            _charter.Fingerprint,
+            queue?.Fingerprint ?? _charter.Fingerprint,
             _name,
             $"{own?.State ?? (queue is null ? HostState.Starting : HostState.Running)}",
-            own is { State: HostState.Restoring, Problem: null }
-                ? $"It has restored {own.Rows:N0} rows."
-                : own?.Problem,
+            own?.Problem,
             _charter.Needed,
             settled,
             queue?.Waiting ?? 0,

@@ -24,7 +24,7 @@ public sealed class CircleCopyTests : IDisposable
         Assert.Contains("Another host uses", Assert.Throws<IOException>(() => CircleCopy.Open(_folder)).Message);
         copy.Dispose();
 
-        var link = new Link(circle.Cluster);
+        var link = new CircleLink(circle.Cluster);
         var host = circle.Start("alpha", CircleCopy.Open(_folder), link: link);
 
         Assert.Equal(3, await circle.RunAsync(AgreementAt(host).Total()));
@@ -41,7 +41,7 @@ public sealed class CircleCopyTests : IDisposable
         using var circle = new TestCircle(parties: ["alpha", "beta", "gamma"], needed: 2);
         circle.Hosts.Remove("gamma");
         await circle.RunAsync(AgreementAt(circle.Alpha).Store(0, 500, 500));
-        var link = new Link(circle.Cluster);
+        var link = new CircleLink(circle.Cluster);
         var gamma = circle.Start("gamma", CircleCopy.Open(_folder), link: link);
         circle.Hosts.Remove("gamma");
         var pages = 0;
@@ -60,7 +60,7 @@ public sealed class CircleCopyTests : IDisposable
     public async Task A_host_that_is_behind_the_log_reads_all_rows_again()
     {
         using var circle = new TestCircle(parties: ["alpha", "beta", "gamma"], needed: 2);
-        var link = new Link(circle.Cluster);
+        var link = new CircleLink(circle.Cluster);
         var gamma = circle.Start("gamma", CircleCopy.Open(_folder), link: link);
         await circle.RunAsync(AgreementAt(circle.Alpha).Store(100, 1, 7));
         circle.Hosts.Remove("gamma");
@@ -88,7 +88,7 @@ public sealed class CircleCopyTests : IDisposable
             cell.Name
         );
         await circle.RunAsync(AgreementAt(circle.Alpha).Charge(2));
-        var link = new Link(circle.Cluster)
+        var link = new CircleLink(circle.Cluster)
         {
             AlterRows = cells =>
                 change switch
@@ -118,6 +118,24 @@ public sealed class CircleCopyTests : IDisposable
         );
         link.AlterRows = null;
         Assert.Equal(3, await circle.RunAsync(AgreementAt(host).Total()));
+    }
+
+    [Fact]
+    public async Task Replicas_that_pretend_to_be_far_ahead_cannot_pass_off_old_rows()
+    {
+        using var circle = new TestCircle();
+        var link = new CircleLink(circle.Cluster);
+        await circle.RunAsync(AgreementAt(circle.Start("alpha", link: link)).Charge(1));
+        var backup = circle.Cluster.Export();
+        await circle.RunAsync(AgreementAt(circle.Alpha).Charge(2));
+
+        circle.Cluster.Import(backup);
+        link.AlterState = static state => state with { First = 9000, Head = state.Head with { Number = 9000 } };
+
+        var refusal = await Assert.ThrowsAsync<PbftRefusedException>(() =>
+            circle.RunAsync(AgreementAt(circle.Alpha).Total())
+        );
+        Assert.Contains("has older rows than this host has seen", refusal.Message);
     }
 
     [Fact]
@@ -160,32 +178,4 @@ public sealed class CircleCopyTests : IDisposable
     }
 
     private static IAgreement AgreementAt(CircleEngine host) => host.Client.GetGrain<IAgreement>("a");
-
-    private sealed class Link(IPbftClient cluster) : DelegatingPbftClient(cluster)
-    {
-        public List<string> Reads { get; } = [];
-
-        public Func<Task>? BeforeRows { get; set; }
-
-        public Func<Cell[], Cell[]>? AlterRows { get; set; }
-
-        protected override async Task<BundleAnswer> OnQueryAsync(
-            IPbftClient target,
-            string? service,
-            IReadOnlyList<ReadOnlyMemory<byte>> operations,
-            CancellationToken cancellationToken
-        )
-        {
-            Reads.Add(GrainCall.Decode(operations[0].Span).Call);
-            var isOfRows = Reads[^1] == nameof(ICircle.ReadRows);
-            if (isOfRows && BeforeRows is not null)
-                await BeforeRows();
-            var answer = await target.QueryAsync(operations, cancellationToken);
-            if (!isOfRows || AlterRows is null)
-                return answer;
-            var page = CircleFormats.Decode<RowPage>(Services.ServiceJson.Decode<byte[]>(answer.Results[0].Data.Span));
-            page = page.Cells is [] ? page : page with { Cells = AlterRows(page.Cells) };
-            return answer with { Results = [new(ExecutionStatus.Done, Services.ServiceJson.Encode(page.Encode()))] };
-        }
-    }
 }

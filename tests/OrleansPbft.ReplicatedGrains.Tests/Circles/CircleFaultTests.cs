@@ -240,6 +240,27 @@ public sealed class CircleFaultTests
         var growth = cluster.State.Quota!.Growth;
         Assert.InRange(growth["one"], 2 * 250_000, 2 * 280_000); // in the rows, and in the log
         Assert.Equal(0, growth.GetValueOrDefault("two"));
+
+        // Nor can beta fill alpha's quota with the results of votes that have call ids.
+        _ = circle.Alpha.Client.GetGrain<IAgreement>("a").Charge(1);
+        await circle.Alpha.StepAsync(Cancelled);
+        var before = cluster.State.Quota!.Growth["one"];
+        var vote = circle.Beta.Channel.Sign(
+            circle.KeysOf("beta"),
+            circle.Charter.Terms,
+            new Circles.Vote(3, default, default, "1")
+        );
+        var call = ExecutedGrains.CallOf<ICircle>(nameof(ICircle.Confirm), vote.Encode(), "", 0) with
+        {
+            Grain = "Circle",
+            Key = circle.Charter.Circle,
+            Id = "1",
+        };
+        Assert.Contains(
+            "cannot have an id",
+            System.Text.Encoding.UTF8.GetString(cluster.Submit(new(12), [call.Encode()])[0].Data.Span)
+        );
+        Assert.Equal(before, cluster.State.Quota!.Growth["one"]);
     }
 
     private sealed class MemberClient(ExecutedGrains cluster, ClientId id) : IPbftClient

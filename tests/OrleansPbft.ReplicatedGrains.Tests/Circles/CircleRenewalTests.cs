@@ -1,6 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Concurrency;
 using OrleansPbft.Circles;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
@@ -51,6 +52,54 @@ public sealed class CircleRenewalTests
 
         static async Task<IEnumerable<string>> NamesAsync(CircleEngine host) =>
             (await host.Channel.ReadRowsAsync("", Cancelled)).Cells.Select(static cell => cell.Name);
+    }
+
+    [Fact]
+    public async Task A_guest_seals_nothing_under_a_charter_that_was_replaced_while_it_was_idle()
+    {
+        using var circle = new TestCircle();
+        var link = new CircleLink(circle.Cluster);
+        var guest = new CircleGuest(link, circle.Charter, circle.KeysOf("regulator"), circle.Time);
+        var first = guest.Client.GetGrain<IAgreement>("a").Total();
+        await StepAsync(first).InTime();
+        await RemoveBetaAsync(circle);
+
+        // The loop that sends does not wait for the one that watches.
+        _ = guest.Client.GetGrain<IAgreement>("a").Total();
+        Assert.Null(guest.Channel.View);
+        await guest.StepAsync(Cancelled);
+
+        Assert.Equal(1, link.Submissions);
+
+        async Task StepAsync(Task call)
+        {
+            while (await Task.WhenAny(call, Task.Delay(1, Cancelled)) != call)
+            {
+                await circle.SettleAsync();
+                await guest.StepAsync(Cancelled);
+            }
+        }
+    }
+
+    [Fact]
+    public async Task Replicas_that_pretend_an_earlier_charter_get_no_call_under_it()
+    {
+        using var circle = new TestCircle();
+        var link = new CircleLink(circle.Cluster);
+        var host = circle.Start("alpha", link: link);
+        await circle.SettleAsync();
+        var guest = new CircleGuest(link, circle.Charter, circle.KeysOf("regulator"), circle.Time);
+        guest.Accept(await RemoveBetaAsync(circle));
+        link.AlterState = state => state with { Terms = circle.Charter.Terms };
+        await host.Channel.ReadViewAsync(Cancelled);
+
+        _ = host.Client.GetGrain<IAgreement>("a").Charge(1);
+        _ = guest.Client.GetGrain<IAgreement>("a").Total();
+        await guest.StepAsync(Cancelled);
+        await circle.SettleAsync();
+
+        Assert.Equal((0, HostState.RolledBack), (link.Submissions, host.Status.State));
+        Assert.Contains("whose parties could then read new calls", host.Status.Problem);
     }
 
     [Fact]
@@ -108,6 +157,16 @@ public sealed class CircleRenewalTests
         );
         Assert.Equal(["299"], found.Keys);
         Assert.Equal(7000, await circle.RunAsync(circle.Beta.Client.GetGrain<IMeter>("7").Read()));
+    }
+
+    private static async Task<Charter> RemoveBetaAsync(TestCircle circle)
+    {
+        var next = circle.Charter.Renew(circle.KeysOf("alpha"), circle.Participants("alpha"), TestCircle.Program);
+        circle.Alpha.Accept(next);
+        circle.Beta.Accept(next);
+        await circle.SettleAsync();
+        Assert.Equal(next.Fingerprint, circle.Alpha.Status.Queue!.Fingerprint);
+        return next;
     }
 
     public sealed class Meter : ReplicatedGrain, IMeter

@@ -198,6 +198,8 @@ public sealed class CircleHostTests : IAsyncLifetime
         (CircleTask Task, string Reason)[] starts =
         [
             (_rig.HostTask("beta", First), $"fingerprint {_fingerprint}"),
+            (_rig.HostTask("beta", First), "Your keys are those of beta."),
+            (_rig.HostTask("gamma", First), "has no keys of"),
             (_rig.HostTask("beta", First, new('0', 64)), "does not have the fingerprint"),
             (_rig.HostTask("beta"), "has not accepted a charter"),
             (_rig.HostTask("gamma", First, _fingerprint), "has no keys of"),
