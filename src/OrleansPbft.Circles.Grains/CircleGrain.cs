@@ -143,23 +143,27 @@ internal sealed partial class CircleGrain(
         var noted = State with { Approvals = isWithdrawal ? [.. others] : [.. others, new(signed.Key, next.Digest)] };
         // A newcomer's approval is kept only beside that of a party, or strangers could fill the list.
         noted = noted with { Approvals = [.. noted.Approvals.Where(one => noted.CountApprovals(one.Next) > 0)] };
-        var begins = IsApproved(noted, next) && State.Next?.Digest != next.Digest;
-        if (begins ? State.IsUploading(Runtime.Timestamp) : noted.Approvals.SequenceEqual(State.Approvals))
+        noted = noted with
+        {
+            Approved =
+                IsApproved(noted, next) ? next
+                : IsApproved(noted, State.Approved) ? State.Approved
+                : null,
+        };
+        var renews = noted.MayRenew(Runtime.Timestamp);
+        if (noted.Approvals.SequenceEqual(State.Approvals) && !(renews && next.Digest == noted.Approved?.Digest))
             return Reply(after);
 
         (State, _wakes) = (noted, true);
-        if (begins || (State.Next is { } begun && !IsApproved(State, begun)))
+        while (renews && State.Head.Number < State.Last)
+            Fail(SlotAt(State.Head.Number + 1), SlotState.Dropped);
+        if (renews && State.Approved is { } approved)
         {
-            while (State.Head.Number < State.Last)
-                Fail(SlotAt(State.Head.Number + 1), SlotState.Dropped);
+            Enqueue(submitter: "", id: "", approved.Digest);
+            State = State with { Next = approved };
         }
 
-        if (begins)
-        {
-            Enqueue(submitter: "", id: "", next.Digest);
-            State = State with { Next = next };
-        }
-
+        Count(); // a withdrawal lets the entries go on
         Save();
         return Reply(after);
     }
@@ -170,8 +174,9 @@ internal sealed partial class CircleGrain(
             .GetStream<Disclosure>(Disclosure.Stream, Key)
             .OnNextAsync(disclosures[(int)index]);
 
-    private static bool IsApproved(QueueState state, Terms next) =>
-        state.CountApprovals(next.Digest) >= state.Terms.Needed
+    private static bool IsApproved(QueueState state, Terms? next) =>
+        next is not null
+        && state.CountApprovals(next.Digest) >= state.Terms.Needed
         && next.Parties.All(party => state.ApprovalOf(party.Key) == next.Digest);
 
     private static OperationRejectedException Refuse(string reason) => new(reason);
@@ -219,7 +224,8 @@ internal sealed partial class CircleGrain(
     /// <summary>Finds the agreed outcome of the oldest waiting entry, and fails the entries that cannot get one.</summary>
     private void Count()
     {
-        while (State.Head.Number < State.Last)
+        // A renewal waits only for the outcome that is agreed already, or a participant could put off its removal for ever.
+        while (State.Head.Number < State.Last && (State.Agreed is not null || !State.IsRenewalDue))
         {
             var (slot, voters) = (SlotAt(State.Head.Number + 1), State.Voters);
             var cast = CastOn(slot);
@@ -293,7 +299,7 @@ internal sealed partial class CircleGrain(
         {
             Rows.Clear();
             State = State with { Terms = next };
-            EndRenewal(approvals: []);
+            EndRenewal(keepsApprovals: false);
         }
         else
         {
@@ -324,14 +330,15 @@ internal sealed partial class CircleGrain(
         DropUpload();
         Close(slot with { State = state, Ballots = cast }, State.Head.Fail(slot, state));
         if (slot.Entry.IsRenewal)
-            EndRenewal(state == SlotState.Dropped ? State.Approvals : []);
+            EndRenewal(keepsApprovals: state == SlotState.Dropped);
     }
 
-    private void EndRenewal(Approval[] approvals) =>
+    private void EndRenewal(bool keepsApprovals) =>
         State = State with
         {
             Next = null,
-            Approvals = approvals,
+            Approvals = keepsApprovals ? State.Approvals : [],
+            Approved = keepsApprovals ? State.Approved : null,
             Conduct = [.. State.Terms.Signatories.Select(one => State.ConductOf(one.Name))],
         };
 

@@ -178,10 +178,16 @@ internal sealed record QueueState(Terms Terms, Head Head) : IArrayRecord<QueueSt
 
     public Approval[] Approvals { get; init; } = [];
 
+    /// <summary>The terms that have all the approvals that they need.</summary>
+    public Terms? Approved { get; init; }
+
     public Conduct[] Conduct { get; init; } = [];
 
     /// <summary>The terms whose parties vote.</summary>
     public Terms Voters => Next ?? Terms;
+
+    /// <summary>True if a renewal must begin, or was withdrawn.</summary>
+    public bool IsRenewalDue => Approved?.Digest != Next?.Digest;
 
     public static QueueState Map(ref RecordCodec c, QueueState? r) =>
         new(c.Of("terms"u8, r?.Terms), c.Of("head"u8, r?.Head))
@@ -197,6 +203,7 @@ internal sealed record QueueState(Terms Terms, Head Head) : IArrayRecord<QueueSt
             Agreed = c.Of("agreed"u8, r?.Agreed),
             Next = c.Of("next"u8, r?.Next),
             Approvals = c.Of("approvals"u8, r?.Approvals),
+            Approved = c.Of("approved"u8, r?.Approved),
             Conduct = c.Of("conduct"u8, r?.Conduct),
         };
 
@@ -207,7 +214,8 @@ internal sealed record QueueState(Terms Terms, Head Head) : IArrayRecord<QueueSt
     /// <summary>Counts the current parties that want these terms next.</summary>
     public int CountApprovals(Digest next) => Approvals.Count(one => one.Next == next && Terms.IsParty(one.Key));
 
-    /// <summary>True while a renewal must wait, because it would drop an entry whose disclosures may be on their way.</summary>
-    public bool IsUploading(Instant now) =>
-        Next is null && Agreed is { } agreed && now < new Instant(agreed.Time).Plus(CircleLimits.UploadTime);
+    /// <summary>A renewal waits while it would drop an entry whose disclosures may be on their way.</summary>
+    public bool MayRenew(Instant now) =>
+        IsRenewalDue
+        && (Next is not null || Agreed is null || now >= new Instant(Agreed.Time).Plus(CircleLimits.UploadTime));
 }

@@ -104,16 +104,14 @@ internal sealed class Confirmer(CircleChannel channel, TimeProvider time)
 
     private IEnumerable<Task> Approve(QueueState state, CancellationToken cancellationToken)
     {
-        if (
-            Wish is not var (current, next, keys)
-            || current.Digest != state.Terms.Digest
-            || state.IsUploading(Instant.Of(time.GetUtcNow()))
-        )
+        if (Wish is not var (current, next, keys) || current.Digest != state.Terms.Digest)
             return [];
+        // If the last approval had to wait for an upload, repeating any one begins the renewal.
+        var repeats = state.Approved?.Digest == next.Digest && state.MayRenew(Instant.Of(time.GetUtcNow()));
         return from one in keys
             let key = one.Signing.PublicKey
             where current.IsParty(key) || (next.IsParty(key) && state.CountApprovals(next.Digest) > 0)
-            where (state.ApprovalOf(key) ?? current.Digest) != next.Digest
+            where repeats || (state.ApprovalOf(key) ?? current.Digest) != next.Digest
             select channel.ApproveAsync(channel.Sign(one, current, next), cancellationToken);
     }
 }

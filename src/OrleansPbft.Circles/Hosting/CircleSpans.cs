@@ -21,7 +21,9 @@ internal sealed class CircleSpans
         try
         {
             var answer = await call();
-            return span is null ? answer : Describe(span, answer);
+            if (span is not null)
+                CallSpans.SetOutcome(span, answer);
+            return answer;
         }
         catch (PbftException failure)
         {
@@ -38,12 +40,6 @@ internal sealed class CircleSpans
                 ?.SetTag(PbftTelemetry.Sequence, call.Entry)
                 .SetTag(PbftTelemetry.Peer, call.Submitter)
             : null;
-
-    private static BundleAnswer Describe(Activity span, BundleAnswer answer)
-    {
-        CallSpans.SetOutcome(span, answer);
-        return answer;
-    }
 
     private static Activity? Start(
         string name,

@@ -192,7 +192,9 @@ internal sealed partial class HostService : BackgroundService, IGrainServiceObse
             queue?.Fingerprint ?? _charter.Fingerprint,
             _name,
             $"{own?.State ?? (queue is null ? HostState.Starting : HostState.Running)}",
-            own?.Problem,
+            own is null && queue is not null && queue.Fingerprint != _charter.Fingerprint
+                ? $"This guest's calls wait, because its charter {_charter.Fingerprint} is not the one in force."
+                : own?.Problem,
             _charter.Needed,
             settled,
             queue?.Waiting ?? 0,

@@ -242,13 +242,13 @@ public sealed class CircleFaultTests
         Assert.Equal(0, growth.GetValueOrDefault("two"));
 
         // Nor can beta fill alpha's quota with the results of votes that have call ids.
-        _ = circle.Alpha.Client.GetGrain<IAgreement>("a").Charge(1);
-        await circle.Alpha.StepAsync(Cancelled);
+        _ = circle.Alpha.Client.SubmitAsync([GrainCall.WhoAmI.Encode()], Cancelled);
+        while (await circle.Alpha.StepAsync(Cancelled)) { }
         var before = cluster.State.Quota!.Growth["one"];
         var vote = circle.Beta.Channel.Sign(
             circle.KeysOf("beta"),
             circle.Charter.Terms,
-            new Circles.Vote(3, default, default, "1")
+            new Circles.Vote(circle.Alpha.Channel.View!.State.Last, default, default, "1")
         );
         var call = ExecutedGrains.CallOf<ICircle>(nameof(ICircle.Confirm), vote.Encode(), "", 0) with
         {

@@ -103,6 +103,41 @@ public sealed class CircleRenewalTests
     }
 
     [Fact]
+    public async Task A_guest_cannot_put_off_its_removal_by_keeping_an_agreed_outcome_waiting()
+    {
+        using var circle = new TestCircle();
+        await circle.SettleAsync();
+        var (channel, keys) = (circle.Guest.Channel, circle.KeysOf("regulator"));
+        var next = circle.Charter.Renew(
+            circle.KeysOf("alpha"),
+            circle.Participants("alpha", "beta")[..2],
+            TestCircle.Program
+        );
+        await FloodAsync();
+        Assert.NotNull(circle.Beta.Channel.View!.State.Agreed);
+
+        circle.Alpha.Accept(next);
+        circle.Beta.Accept(next);
+        await FloodAsync();
+
+        Assert.Equal(next.Fingerprint, circle.Beta.Status.Queue!.Fingerprint);
+
+        async Task FloodAsync()
+        {
+            for (var round = 0; round < 8; round++)
+            {
+                for (var i = 0; i < CircleLimits.MaxWaitingPerKey; i++)
+                    await channel.SubmitAsync(
+                        channel.Sign(keys, circle.Charter.Terms, new Submission(Guid.NewGuid(), 0, default)),
+                        Cancelled
+                    );
+                await circle.Alpha.StepAsync(Cancelled);
+                await circle.Beta.StepAsync(Cancelled);
+            }
+        }
+    }
+
+    [Fact]
     public async Task A_renewal_that_a_newcomer_stalls_can_be_withdrawn()
     {
         using var circle = new TestCircle();
