@@ -36,6 +36,8 @@ internal sealed class ColumnMap
         }
 
         problems.AddRange(parameters.SelectMany(FindMissing).Select(static name => $"The column '{name}' is missing."));
+        if (format.Batch is null && parameters.Any(one => one is { Type.Name: "list", IsOptional: false } && !Has(one)))
+            problems.Insert(0, "If each row is one element of the method's list, give --batch.");
         if (problems is not [])
             throw new TableException([
                 .. problems.Take(TableException.MaxProblems).Select(problem => $"Line {Header.Line}: {problem}"),

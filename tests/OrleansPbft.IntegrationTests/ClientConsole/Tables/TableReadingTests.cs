@@ -106,6 +106,16 @@ public sealed class TableReadingTests : IDisposable
     }
 
     [Fact]
+    public async Task Rows_for_a_list_are_refused_with_the_option_that_they_need()
+    {
+        TableLoad load = new("Till", "AddAll", _rig.Write("till,amount\n1,1\n"), new("till"));
+
+        var refusal = await Assert.ThrowsAsync<TableException>(() => _rig.RunAsync(load));
+
+        Assert.EndsWith("give --batch.", refusal.Lines[0], StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void A_year_of_two_digits_gets_its_century_only_from_the_user()
     {
         Assert.Equal("1955-04-03", Parse(firstYear: 1955));
