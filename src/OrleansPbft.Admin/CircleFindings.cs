@@ -55,7 +55,9 @@ internal static class CircleFindings
                     "party-silent",
                     null,
                     Invariant($"{party.Name} is silent: it has confirmed nothing after batch {party.Confirmed}."),
-                    $"Ask {party.Name} to start its host, or to read its log. Waiting calls then run, and can be repeated with their ids."
+                    !party.IsAwaited && circle.Parties.Any(static other => other.IsAwaited)
+                        ? $"{party.Name} has approved a renewal. If its host runs another build, it confirms nothing until the others approve too. Otherwise ask it to start its host."
+                        : $"Ask {party.Name} to start its host, or to read its log. Waiting calls then run, and can be repeated with their ids."
                 )
                 {
                     IsError = isFrozen,
