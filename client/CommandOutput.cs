@@ -3,9 +3,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.ClientConsole;
 
 /// <summary>The output of a command, as text and as JSON, with its exit code.</summary>
-/// <remarks>
-/// Each <c>json</c> parameter takes one or more objects, whose properties are merged into one JSON object.
-/// </remarks>
+/// <remarks>Each <c>json</c> parameter takes one or more objects, whose properties are merged into one JSON object.</remarks>
 internal sealed record CommandOutput
 {
     private const int MaxErrorChars = 2000; // of one line

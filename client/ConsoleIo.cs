@@ -54,9 +54,7 @@ internal sealed record ConsoleIo
     /// <summary>Standard error, for errors and progress.</summary>
     public TerminalWriter Errors { get; }
 
-    /// <summary>
-    /// True if both standard input and standard output are a terminal, so that the session is interactive.
-    /// </summary>
+    /// <summary>True if both standard input and standard output are a terminal, so that the session is interactive.</summary>
     public bool ReadsTerminal { get; init; }
 
     /// <summary>True if standard output is a terminal. Tables then have borders.</summary>

@@ -5,9 +5,7 @@ using OrleansPbft.ClientConsole.Prompt;
 
 namespace OrleansPbft.ClientConsole;
 
-/// <summary>
-/// The console. A command on the command line runs once. Without one there is a prompt for the same commands.
-/// </summary>
+/// <summary>The console. A command on the command line runs once. Without one there is a prompt for the same commands.</summary>
 internal sealed class ConsoleProgram
 {
     private const int MaxProblems = 5;

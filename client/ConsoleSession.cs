@@ -1,8 +1,6 @@
 namespace OrleansPbft.ClientConsole;
 
-/// <summary>
-/// The console's key and connection. The connection is made when it is first needed, and again if it is lost.
-/// </summary>
+/// <summary>The console's key and connection. The connection is made when it is first needed, and again if it is lost.</summary>
 internal sealed class ConsoleSession(TextWriter notices) : IAsyncDisposable
 {
     private KeyPair? _keys;

@@ -84,9 +84,7 @@ internal sealed class PollingView<T>(
 
     private string Now => io.Time.GetUtcNow().ToString("u", CultureInfo.InvariantCulture);
 
-    /// <summary>
-    /// Waits for the interval, then fetches an answer or records the failure. Returns false on cancellation.
-    /// </summary>
+    /// <summary>Waits for the interval, then fetches an answer or records the failure. Returns false on cancellation.</summary>
     private async Task<bool> PollAsync(CancellationToken cancelled)
     {
         try

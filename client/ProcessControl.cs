@@ -53,9 +53,7 @@ internal static partial class ProcessControl
         return process;
     }
 
-    /// <summary>
-    /// Asks a child to stop. On Windows this process gets the request too, as SIGQUIT, and must ignore it.
-    /// </summary>
+    /// <summary>Asks a child to stop. On Windows this process gets the request too, as SIGQUIT, and must ignore it.</summary>
     public static void Terminate(Process child)
     {
         if (child.HasExited)

@@ -1,8 +1,6 @@
 namespace OrleansPbft.ClientConsole;
 
-/// <summary>
-/// Draws tables and text. On a terminal tables have lines and colours. Otherwise they are plain columns.
-/// </summary>
+/// <summary>Draws tables and text. On a terminal tables have lines and colours. Otherwise they are plain columns.</summary>
 internal static class Screen
 {
     // So wide that no line is wrapped if a program reads the output.
@@ -34,9 +32,7 @@ internal static class Screen
         return table;
     }
 
-    /// <summary>
-    /// Creates a cell or a line. The text is escaped before layout, because escaping changes its width.
-    /// </summary>
+    /// <summary>Creates a cell or a line. The text is escaped before layout, because escaping changes its width.</summary>
     public static Text Cell(object value, Color? colour = null) =>
         new(
             TerminalText.EscapeLine(Convert.ToString(value, CultureInfo.InvariantCulture)!),

@@ -7,9 +7,7 @@ internal static partial class WindowsTerminal
     private const int StandardError = -12;
     private const uint VirtualTerminalProcessing = 4;
 
-    /// <summary>
-    /// Makes the classic console window interpret colours and cursor movements, which it prints as text by default.
-    /// </summary>
+    /// <summary>Makes the classic console window interpret colours and cursor movements, which it prints as text by default.</summary>
     public static void EnableEscapeSequences()
     {
         foreach (var stream in (nint[])[GetStdHandle(StandardOutput), GetStdHandle(StandardError)])

@@ -27,12 +27,8 @@ internal static class BackupFiles
 {
     private static readonly TimeSpan ProbeInterval = TimeSpan.FromSeconds(10);
 
-    /// <summary>
-    /// Downloads a backup from the operator's own silo into a new file, which only its owner can read.
-    /// </summary>
-    /// <remarks>
-    /// A state can be large, so the download has no time limit. The silo is probed every 10 s instead.
-    /// </remarks>
+    /// <summary>Downloads a backup from the operator's own silo into a new file, which only its owner can read.</summary>
+    /// <remarks>A state can be large, so the download has no time limit. The silo is probed every 10 s instead.</remarks>
     /// <returns>
     /// How many batches the backup is behind the cluster; null if the silo cannot tell. Always 0 unless
     /// <paramref name="allowsStale"/> is true.

@@ -1,8 +1,6 @@
 namespace OrleansPbft.ClientConsole.Bench;
 
-/// <summary>
-/// Lets requests begin until the time is up, or until enough have begun. All clients of a run share it.
-/// </summary>
+/// <summary>Lets requests begin until the time is up, or until enough have begun. All clients of a run share it.</summary>
 internal sealed class BenchGate(TimeProvider time, long end, long left)
 {
     private long _left = left;

@@ -73,9 +73,7 @@ internal sealed record BenchReport
         && Replicas.All(static replica => replica.StateDigest.Length > 0)
         && Replicas.Select(static replica => (replica.LastExecuted, replica.StateDigest)).Distinct().Count() == 1;
 
-    /// <summary>
-    /// True if the benchmark ran to its end, got answers without errors, and left all replicas with the same state.
-    /// </summary>
+    /// <summary>True if the benchmark ran to its end, got answers without errors, and left all replicas with the same state.</summary>
     public bool Succeeded => Operations > 0 && Errors.Count == 0 && EndedEarly is null && DigestsAgree;
 
     public CommandOutput ToResult()

@@ -1,8 +1,6 @@
 namespace OrleansPbft.ClientConsole.Bench;
 
-/// <summary>
-/// The counts of one client. Only that client writes them. Others may read them at any time to show progress.
-/// </summary>
+/// <summary>The counts of one client. Only that client writes them. Others may read them at any time to show progress.</summary>
 internal sealed class BenchTally
 {
     private readonly Dictionary<string, long> _errors = new(StringComparer.Ordinal);

@@ -2,14 +2,10 @@ using HdrHistogram;
 
 namespace OrleansPbft.ClientConsole.Bench;
 
-/// <summary>
-/// Counts durations from 1 µs to over two hours, each to within 1/128 of its value. Only one thread may write.
-/// </summary>
+/// <summary>Counts durations from 1 µs to over two hours, each to within 1/128 of its value. Only one thread may write.</summary>
 internal sealed class LatencyHistogram
 {
-    /// <summary>
-    /// The longest recordable duration: 2^33 µs, which is 2.4 hours. Longer durations are clamped to this value.
-    /// </summary>
+    /// <summary>The longest recordable duration: 2^33 µs, which is 2.4 hours. Longer durations are clamped to this value.</summary>
     public const long MaxMicroseconds = (1L << 33) - 1;
 
     private readonly LongHistogram _microseconds = new(MaxMicroseconds, numberOfSignificantValueDigits: 2);

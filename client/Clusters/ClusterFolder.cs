@@ -79,9 +79,7 @@ internal sealed class ClusterFolder(DirectoryInfo directory)
             : files.Aggregate(static (newest, file) => newest.Newest(file)).Current;
     }
 
-    /// <summary>
-    /// Gets the replica index of a folder's member; null if the member was removed, or has not been added yet.
-    /// </summary>
+    /// <summary>Gets the replica index of a folder's member; null if the member was removed, or has not been added yet.</summary>
     public static int? ReplicaOf(SiloFolder silo, ClusterConfiguration configuration) =>
         configuration.ReplicaOf(MemberFile.Load(Path.Combine(silo.FullName, ConfigFolder.Member)).Name)?.Index;
 

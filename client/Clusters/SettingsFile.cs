@@ -1,8 +1,6 @@
 namespace OrleansPbft.ClientConsole.Clusters;
 
-/// <summary>
-/// Reads and writes JSON files that people may edit. Comments are allowed, and unknown properties are refused.
-/// </summary>
+/// <summary>Reads and writes JSON files that people may edit. Comments are allowed, and unknown properties are refused.</summary>
 internal static class SettingsFile
 {
     private static readonly JsonSerializerOptions Format = new(ConsoleJson.Indented)

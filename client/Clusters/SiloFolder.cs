@@ -58,9 +58,7 @@ internal sealed record SiloFolder(string FullName)
     public bool HasAnnouncedUpgrade() =>
         ReadLog().Any(static line => line.Contains("has another program. This process ends", StringComparison.Ordinal));
 
-    /// <summary>
-    /// Renames the log of the previous run, so that its lines are not mistaken for output of the next run.
-    /// </summary>
+    /// <summary>Renames the log of the previous run, so that its lines are not mistaken for output of the next run.</summary>
     public void RotateLog()
     {
         if (File.Exists(LogFile))

@@ -7,9 +7,7 @@ namespace OrleansPbft.ClientConsole.Clusters;
 /// </summary>
 internal sealed partial class SiloLauncher(ConsoleIo io)
 {
-    /// <summary>
-    /// How long a silo may take until it serves requests. The silo may first have to replay a long journal.
-    /// </summary>
+    /// <summary>How long a silo may take until it serves requests. The silo may first have to replay a long journal.</summary>
     public static readonly TimeSpan StartTimeout = TimeSpan.FromMinutes(10);
 
     private const int LinesShown = 20;

@@ -10,9 +10,7 @@ namespace OrleansPbft.ClientConsole.Clusters;
 /// </remarks>
 internal static class SiloSupervisor
 {
-    /// <summary>
-    /// The first argument that makes the console a supervisor. The folder and the silo's command follow.
-    /// </summary>
+    /// <summary>The first argument that makes the console a supervisor. The folder and the silo's command follow.</summary>
     public const string Argument = "--supervise";
 
     /// <summary>How long a silo may take to stop before it is killed.</summary>

@@ -45,9 +45,7 @@ internal sealed class StartOptions(Command command)
             ),
         };
 
-    /// <summary>
-    /// Combines the command line with the launch settings saved in the folder. Builds the project, if one is given.
-    /// </summary>
+    /// <summary>Combines the command line with the launch settings saved in the folder. Builds the project, if one is given.</summary>
     /// <exception cref="UsageException">The options contradict each other or the folder.</exception>
     /// <exception cref="StartFailedException">The build failed.</exception>
     public async Task<LaunchSettings> LaunchOfAsync(
@@ -77,18 +75,14 @@ internal sealed class StartOptions(Command command)
         };
     }
 
-    /// <summary>
-    /// Lists the given options that apply only to a new cluster, and are ignored if the folder already has keys.
-    /// </summary>
+    /// <summary>Lists the given options that apply only to a new cluster, and are ignored if the folder already has keys.</summary>
     public string[] KeyOptionsIn(ParseResult parse)
     {
         Option[] options = [_layout.Replicas, _layout.Port, _layout.HttpPort, .. _founding.Options];
         return [.. options.Where(parse.Has).Select(static option => option.Name)];
     }
 
-    /// <summary>
-    /// Creates a subfolder with keys and settings for each silo of a new cluster, as 'keys init' does.
-    /// </summary>
+    /// <summary>Creates a subfolder with keys and settings for each silo of a new cluster, as 'keys init' does.</summary>
     /// <exception cref="UsageException">The options do not describe a valid cluster.</exception>
     public void MakeKeys(ParseResult parse, ClusterFolder cluster, LaunchSettings launch)
     {

@@ -2,9 +2,7 @@ using OrleansPbft.ClientConsole.Backups;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>
-/// backup: saves the state of a cluster in a file, verifies such a file offline, and exports its contents.
-/// </summary>
+/// <summary>backup: saves the state of a cluster in a file, verifies such a file offline, and exports its contents.</summary>
 internal static class BackupCommand
 {
     public static Command Create(CommandContext context)
@@ -90,9 +88,7 @@ internal static class BackupCommand
         });
     }
 
-    /// <summary>
-    /// Writes a new file under a temporary name, and renames it only when it is complete and verified.
-    /// </summary>
+    /// <summary>Writes a new file under a temporary name, and renames it only when it is complete and verified.</summary>
     internal static async Task<T> WriteNewAsync<T>(FileInfo file, Func<string, Task<T>> write)
     {
         if (file.ToString() == "-")

@@ -20,9 +20,7 @@ internal sealed class CommandContext(ConsoleSession session, ConsoleIo io)
 
     public ConsoleIo Io => io;
 
-    /// <summary>
-    /// The store keys, replica ids and grain types that earlier commands have seen, for tab completion.
-    /// </summary>
+    /// <summary>The store keys, replica ids and grain types that earlier commands have seen, for tab completion.</summary>
     public SeenNames Seen { get; } = new();
 
     /// <summary>
@@ -38,9 +36,7 @@ internal sealed class CommandContext(ConsoleSession session, ConsoleIo io)
         return client;
     }
 
-    /// <summary>
-    /// Returns the cluster's grain types for tab completion. At the prompt, they are fetched on first use.
-    /// </summary>
+    /// <summary>Returns the cluster's grain types for tab completion. At the prompt, they are fetched on first use.</summary>
     public IEnumerable<GrainContract> KnownGrains()
     {
         // The prompt completes words while it reads a line, and cannot await. It waits for a second at most.

@@ -60,9 +60,7 @@ internal static class CompletionCommand
     }
 
     /// <summary>Answers the [suggest] directive with the prompt's completions, one in each line.</summary>
-    /// <remarks>
-    /// The directive's default action matches substrings, and mixes the options with the values of all arguments.
-    /// </remarks>
+    /// <remarks>The directive's default action matches substrings, and mixes the options with the values of all arguments.</remarks>
     internal sealed class SuggestAction(LineCompleter completer) : SynchronousCommandLineAction
     {
         public override bool ClearsParseErrors => true;

@@ -111,9 +111,7 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
             );
     }
 
-    /// <summary>
-    /// Reads the address of the HTTP API from the settings in a member's folder; null if they have none.
-    /// </summary>
+    /// <summary>Reads the address of the HTTP API from the settings in a member's folder; null if they have none.</summary>
     public static Uri? EndpointIn(string folder) =>
         SettingIn(folder, "Urls")?.Split(';')[0] is { } url
             ? GlobalOptions.AddressOf(url.Replace("0.0.0.0", "127.0.0.1", StringComparison.Ordinal))
@@ -129,9 +127,7 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
             : Path.Combine(FolderOf(parse), path);
     }
 
-    /// <summary>
-    /// Replaces the member's voting key. The member's administrator signs the change, which begins a new epoch.
-    /// </summary>
+    /// <summary>Replaces the member's voting key. The member's administrator signs the change, which begins a new epoch.</summary>
     /// <param name="saveKey">Called once, after the administrator has signed and before the change is sent.</param>
     /// <returns>The fingerprint of the new key.</returns>
     public async Task<string> RenewVotingKeyAsync(
@@ -336,9 +332,7 @@ internal sealed class ConfigurationEdit(ClusterConfiguration current, Member pro
         ClientProofs.Add(proof);
     }
 
-    /// <summary>
-    /// Appends a member. If the cluster serves only listed clients, also lists the client key of the member's silo.
-    /// </summary>
+    /// <summary>Appends a member. If the cluster serves only listed clients, also lists the client key of the member's silo.</summary>
     public void Add(MemberFile file)
     {
         if (current.Find(file.Name) is not null || Settings.ContainsKey(Setting.Client + file.Name))

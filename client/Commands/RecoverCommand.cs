@@ -4,9 +4,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>
-/// cluster recover: founds a new cluster with the data of a cluster that can no longer make progress.
-/// </summary>
+/// <summary>cluster recover: founds a new cluster with the data of a cluster that can no longer make progress.</summary>
 internal static class RecoverCommand
 {
     /// <summary>

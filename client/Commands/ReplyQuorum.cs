@@ -1,8 +1,6 @@
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>
-/// The replicas whose matching replies the client accepted, with the view and the sequence number of the answer.
-/// </summary>
+/// <summary>The replicas whose matching replies the client accepted, with the view and the sequence number of the answer.</summary>
 internal sealed record ReplyQuorum(View View, SequenceNumber Sequence, ReplicaSet Replicas)
 {
     public override string ToString() =>

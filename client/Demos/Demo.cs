@@ -1,8 +1,6 @@
 namespace OrleansPbft.ClientConsole.Demos;
 
-/// <summary>
-/// A guided scenario on a running cluster. Each step announces, acts, shows the result, and checks it.
-/// </summary>
+/// <summary>A guided scenario on a running cluster. Each step announces, acts, shows the result, and checks it.</summary>
 internal abstract class Demo
 {
     public abstract string Name { get; }

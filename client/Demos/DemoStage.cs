@@ -43,9 +43,7 @@ internal sealed class DemoStage(
     public Task<StatusDocument> StatusAsync(CancellationToken cancellationToken) =>
         StatusDocument.FetchAsync(endpoint, cancellationToken);
 
-    /// <summary>
-    /// Returns the reason why the cluster cannot play a scenario now, with a remedy; null if the cluster is ready.
-    /// </summary>
+    /// <summary>Returns the reason why the cluster cannot play a scenario now, with a remedy; null if the cluster is ready.</summary>
     public async Task<string?> FindObstacleAsync(CancellationToken cancellationToken)
     {
         if (!connection.Cluster.Services.Contains(nameof(KeyValueStore)))

@@ -19,9 +19,7 @@ internal sealed class Exchange(RequestId request, int replicas, TimeProvider tim
 
     public RequestId Request => request;
 
-    /// <summary>
-    /// Each transmission of the request with its recipients. Times are relative to the first transmission.
-    /// </summary>
+    /// <summary>Each transmission of the request with its recipients. Times are relative to the first transmission.</summary>
     public ImmutableArray<(TimeSpan At, ReplicaSet To)> Sent
     {
         get

@@ -1,8 +1,6 @@
 namespace OrleansPbft.ClientConsole.Demos;
 
-/// <summary>
-/// Lets the Byzantine generals decide between attack and retreat. There are as many generals as replicas.
-/// </summary>
+/// <summary>Lets the Byzantine generals decide between attack and retreat. There are as many generals as replicas.</summary>
 /// <param name="traitors">How many of the generals are traitors; f by default.</param>
 internal sealed class GeneralsDemo(int? traitors) : Demo
 {

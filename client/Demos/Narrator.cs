@@ -1,8 +1,6 @@
 namespace OrleansPbft.ClientConsole.Demos;
 
-/// <summary>
-/// Prints a scenario while it happens, or at the end as one JSON document. It also remembers which checks failed.
-/// </summary>
+/// <summary>Prints a scenario while it happens, or at the end as one JSON document. It also remembers which checks failed.</summary>
 /// <param name="pauses">Whether each step waits for Enter.</param>
 internal sealed class Narrator(ConsoleIo io, bool isJson, bool pauses)
 {
@@ -44,9 +42,7 @@ internal sealed class Narrator(ConsoleIo io, bool isJson, bool pauses)
         return WriteAsync([$"{(holds ? "[ok] " : "[NOT AS EXPECTED] ")}{expectation}"], indent: "   ");
     }
 
-    /// <summary>
-    /// Makes the result of the scenario. It is a failure if a check failed, or if something stopped the scenario.
-    /// </summary>
+    /// <summary>Makes the result of the scenario. It is a failure if a check failed, or if something stopped the scenario.</summary>
     public CommandOutput Conclude(Demo demo, CommandOutput? failure)
     {
         var unmet = _checks.Where(static check => !check.Observed).Select(static check => check.Expected).ToList();

@@ -1,8 +1,6 @@
 namespace OrleansPbft.ClientConsole.Demos;
 
-/// <summary>
-/// How one replica's reply compares with the answer that the client accepted from f + 1 matching replies.
-/// </summary>
+/// <summary>How one replica's reply compares with the answer that the client accepted from f + 1 matching replies.</summary>
 internal enum ReplyMatch
 {
     /// <summary>The replica did not reply.</summary>

@@ -1,13 +1,9 @@
 namespace OrleansPbft.ClientConsole.Keys;
 
-/// <summary>
-/// Makes the key folders of a federation, and signs its founding document. Each private key is in only one folder.
-/// </summary>
+/// <summary>Makes the key folders of a federation, and signs its founding document. Each private key is in only one folder.</summary>
 internal static class FederationGenerator
 {
-    /// <summary>
-    /// Makes a whole federation at once, for a trial: all keys, the signed founding document, and a first client.
-    /// </summary>
+    /// <summary>Makes a whole federation at once, for a trial: all keys, the signed founding document, and a first client.</summary>
     /// <param name="httpPort">The port of the first silo's HTTP API. The others get the next ports.</param>
     /// <exception cref="UsageException">There are not enough ports.</exception>
     /// <exception cref="IOException">The folder is not empty, or cannot be written.</exception>

@@ -92,9 +92,7 @@ internal sealed class AuditFolder : MerkleLog
         }
     }
 
-    /// <summary>
-    /// Reads the checkpoint file of an audit folder with its epoch certificates, without verifying them.
-    /// </summary>
+    /// <summary>Reads the checkpoint file of an audit folder with its epoch certificates, without verifying them.</summary>
     /// <exception cref="InvalidDataException">A file is malformed.</exception>
     public static CertifiedCheckpoint ReadCheckpoint(string path)
     {
@@ -121,9 +119,7 @@ internal sealed class AuditFolder : MerkleLog
         Size = _first = first;
     }
 
-    /// <summary>
-    /// Appends leaves in the format of a tlog-tiles entry bundle, in which each leaf has a length prefix.
-    /// </summary>
+    /// <summary>Appends leaves in the format of a tlog-tiles entry bundle, in which each leaf has a length prefix.</summary>
     public void Append(ReadOnlySpan<byte> bundled)
     {
         for (; !bundled.IsEmpty; bundled = bundled[LedgerLeaf.BundledBytes..], Size++)
@@ -134,9 +130,7 @@ internal sealed class AuditFolder : MerkleLog
         }
     }
 
-    /// <summary>
-    /// Saves the appended entries, and makes the checkpoint that covers them the <see cref="Pinned"/> checkpoint.
-    /// </summary>
+    /// <summary>Saves the appended entries, and makes the checkpoint that covers them the <see cref="Pinned"/> checkpoint.</summary>
     public void Save(CertifiedCheckpoint checkpoint)
     {
         var before = Pinned?.Note.Size;
@@ -227,9 +221,7 @@ internal sealed class AuditFolder : MerkleLog
         }
     }
 
-    /// <summary>
-    /// Makes the receipt of an entry under the pinned checkpoint. Its body is there if it was archived.
-    /// </summary>
+    /// <summary>Makes the receipt of an entry under the pinned checkpoint. Its body is there if it was archived.</summary>
     /// <exception cref="InvalidDataException">The folder does not have the entry.</exception>
     /// <exception cref="IOException">The folder is damaged.</exception>
     public Receipt GetReceipt(long index)

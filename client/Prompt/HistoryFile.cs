@@ -48,9 +48,7 @@ internal sealed class HistoryFile(string? path, TextWriter notices)
         return history;
     }
 
-    /// <summary>
-    /// Adds a line. Lines that begin with a space are not kept, as in many shells, and neither are very long ones.
-    /// </summary>
+    /// <summary>Adds a line. Lines that begin with a space are not kept, as in many shells, and neither are very long ones.</summary>
     public void Append(string line)
     {
         if (line.StartsWith(' ') || line.Length > MaxLineLength || line.AsSpan().ContainsAny('\n', '\r'))

@@ -1,8 +1,6 @@
 namespace OrleansPbft.ClientConsole.Traces;
 
-/// <summary>
-/// Draws a trace as text. Replicas are columns and messages are rows, ordered by time. Phases and events follow.
-/// </summary>
+/// <summary>Draws a trace as text. Replicas are columns and messages are rows, ordered by time. Phases and events follow.</summary>
 /// <remarks>Large diagrams have one row for all messages of a kind from the same replica.</remarks>
 internal sealed class TraceText
 {
@@ -41,9 +39,7 @@ internal sealed class TraceText
             _lane = Math.Clamp((room - KindWidth) / gaps, NarrowLane - 1, widest);
     }
 
-    /// <summary>
-    /// True if the arrows have labels. Otherwise the kinds of the messages are in a column of their own.
-    /// </summary>
+    /// <summary>True if the arrows have labels. Otherwise the kinds of the messages are in a column of their own.</summary>
     private bool HasLabels => _lane >= LabelledLane;
 
     /// <summary>Draws a trace, line by line.</summary>

@@ -2,9 +2,7 @@ using static System.FormattableString;
 
 namespace OrleansPbft.Admin;
 
-/// <summary>
-/// The <see cref="Doctor"/>'s findings about grain calls on whose outcome the replicas did not all agree.
-/// </summary>
+/// <summary>The <see cref="Doctor"/>'s findings about grain calls on whose outcome the replicas did not all agree.</summary>
 /// <finding codes="not-agreed not-finished outvoted abandoned">
 /// In the last hour, the replicas did not all compute the same outcome for a grain call.
 /// </finding>

@@ -73,14 +73,10 @@ internal static class Doctor
         "Answers since that checkpoint may be wrong, so tell the clients' owners. Then stop all silos that report this, copy their journals, delete the file "
         + "'states-differ' in each journal, and start them: they execute those calls again. If they split again, see 'pbft docs health a-split'.";
 
-    /// <summary>
-    /// The fraction of the tolerated clock skew above which a clock is reported: 5 s if 30 s are tolerated.
-    /// </summary>
+    /// <summary>The fraction of the tolerated clock skew above which a clock is reported: 5 s if 30 s are tolerated.</summary>
     private const double SkewWarning = 1.0 / 6;
 
-    /// <summary>
-    /// How long a flush of the journal to disk may last before the replica reports that it is not ready.
-    /// </summary>
+    /// <summary>How long a flush of the journal to disk may last before the replica reports that it is not ready.</summary>
     public static readonly TimeSpan HungFlush = TimeSpan.FromSeconds(5);
 
     /// <summary>

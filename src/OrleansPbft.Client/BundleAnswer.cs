@@ -22,9 +22,7 @@ public sealed record BundleAnswer
     /// <summary>The result of each operation of the bundle, in order.</summary>
     public ImmutableArray<OperationResult> Results { get; internal init; }
 
-    /// <summary>
-    /// The client's estimate of the cluster's current view. The view is not part of the agreed answer.
-    /// </summary>
+    /// <summary>The client's estimate of the cluster's current view. The view is not part of the agreed answer.</summary>
     public View View { get; internal init; }
 
     /// <summary>
@@ -54,9 +52,7 @@ public readonly record struct OperationAnswer
     /// <summary>The operation's result.</summary>
     public OperationResult Result { get; internal init; }
 
-    /// <summary>
-    /// The client's estimate of the cluster's current view. The view is not part of the agreed answer.
-    /// </summary>
+    /// <summary>The client's estimate of the cluster's current view. The view is not part of the agreed answer.</summary>
     public View View { get; internal init; }
 
     /// <summary>
@@ -78,8 +74,6 @@ public enum AnswerPath
     /// <summary>The replicas ordered the operations and executed them.</summary>
     Ordered = 0,
 
-    /// <summary>
-    /// A quorum read: a quorum of replicas answered from their current state, and nothing was ordered.
-    /// </summary>
+    /// <summary>A quorum read: a quorum of replicas answered from their current state, and nothing was ordered.</summary>
     Quorum,
 }

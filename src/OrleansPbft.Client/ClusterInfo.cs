@@ -85,9 +85,7 @@ public sealed class ClusterInfo
     /// <summary>The cluster's id. It stays the same in all epochs.</summary>
     public ClusterId Id => Membership.ClusterId;
 
-    /// <summary>
-    /// The number of the described epoch, from 0. Each change of members, keys, options or code begins a new epoch.
-    /// </summary>
+    /// <summary>The number of the described epoch, from 0. Each change of members, keys, options or code begins a new epoch.</summary>
     public long Epoch => Membership.Epoch;
 
     /// <summary>The number of replicas n, the number of tolerated faults f, and the quorum sizes.</summary>

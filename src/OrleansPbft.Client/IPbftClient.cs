@@ -13,9 +13,7 @@ public interface IPbftClient
     /// <summary>The id by which the replicas know the client. It is derived from the client's public key.</summary>
     ClientId Id { get; }
 
-    /// <summary>
-    /// The innermost client, which signs the requests. A client that wraps no other client returns itself.
-    /// </summary>
+    /// <summary>The innermost client, which signs the requests. A client that wraps no other client returns itself.</summary>
     internal IPbftClient Signer { get; }
 
     /// <summary>The cluster that the client calls; null if the client does not know it. Ask the <see cref="Signer"/>.</summary>
@@ -59,9 +57,7 @@ public interface IPbftClient
     internal Task<ReadOnlyMemory<byte>> TransferAsync(FileOperation operation, CancellationToken cancellationToken) =>
         operation.SubmitAsync(this, cancellationToken);
 
-    /// <summary>
-    /// Selects the service that operations are sent to. By default, a client addresses the cluster's first service.
-    /// </summary>
+    /// <summary>Selects the service that operations are sent to. By default, a client addresses the cluster's first service.</summary>
     /// <param name="service">
     /// One of <see cref="ClusterInfo.Services"/>, such as <see cref="PbftServices.Grains"/>.
     /// </param>

@@ -6,9 +6,7 @@ namespace OrleansPbft.Client;
 /// </summary>
 internal static class LaunchCommands
 {
-    /// <summary>
-    /// The root of the repository in which this program was built; null if it is installed elsewhere.
-    /// </summary>
+    /// <summary>The root of the repository in which this program was built; null if it is installed elsewhere.</summary>
     public static string? Repository { get; } = FindSolution(new(AppContext.BaseDirectory));
 
     /// <summary>The command that starts the console. Arguments can be appended.</summary>

@@ -134,9 +134,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// <exception cref="ArgumentException">The cluster has no such service.</exception>
     public IPbftClient For(string service) => new OfService(this, Cluster.IndexOfService(service));
 
-    /// <summary>
-    /// Submits one operation to the cluster's first service, to be ordered and executed at most once.
-    /// </summary>
+    /// <summary>Submits one operation to the cluster's first service, to be ordered and executed at most once.</summary>
     /// <param name="operation">
     /// The operation in the service's encoding. The signed request must fit in the cluster's <c>MaxRequestBytes</c>
     /// (default 256 KiB). Do not change the bytes before the task completes.
@@ -281,9 +279,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         return new(outcome.Results[0], outcome.View, outcome.Sequence, outcome.Replicas) { Path = outcome.Path };
     }
 
-    /// <summary>
-    /// Runs read-only operations against a single state of the service, without ordering them if possible.
-    /// </summary>
+    /// <summary>Runs read-only operations against a single state of the service, without ordering them if possible.</summary>
     /// <remarks>
     /// <para>The client asks all replicas directly. The read is linearizable: the results reflect every write that
     /// completed before the call began.</para>
@@ -324,9 +320,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         CancellationToken cancellationToken = default
     ) => QueryAsync(operations, _context.Options.RequestTimeout, cancellationToken);
 
-    /// <summary>
-    /// Runs read-only operations against a single state of the service, with a time-out for this call.
-    /// </summary>
+    /// <summary>Runs read-only operations against a single state of the service, with a time-out for this call.</summary>
     /// <param name="operations">
     /// The read-only operations in the service's encoding. The number of operations must be 1 to the cluster's
     /// <c>MaxOperationsPerRequest</c> (default 1,024), and the signed request must fit in <c>MaxRequestBytes</c>

@@ -63,9 +63,7 @@ public sealed record PbftClientOptions
     /// </value>
     public TimeSpan RequestTimeout { get; set; } = TimeLimits.Client;
 
-    /// <summary>
-    /// The initial wait before a request is retransmitted to all replicas. Later waits adapt to the latency.
-    /// </summary>
+    /// <summary>The initial wait before a request is retransmitted to all replicas. Later waits adapt to the latency.</summary>
     /// <remarks>
     /// After the first answers, the wait is 40 % of this value plus twice the average latency, up to four times this
     /// value.

@@ -61,9 +61,7 @@ public sealed class PbftBusyException(string message, TimeSpan retryAfter, bool 
     public TimeSpan RetryAfter { get; } = retryAfter;
 }
 
-/// <summary>
-/// The cluster cannot be reached, a different cluster answers at the address, or the client was closed.
-/// </summary>
+/// <summary>The cluster cannot be reached, a different cluster answers at the address, or the client was closed.</summary>
 /// <param name="message">The address, what happened there, and what to do.</param>
 /// <param name="mayHaveExecuted">Whether the request had been sent before the connection was lost.</param>
 /// <param name="inner">The cause.</param>

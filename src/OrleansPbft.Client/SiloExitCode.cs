@@ -11,8 +11,6 @@ internal static class SiloExitCode
 
     public const int BadConfiguration = 2;
 
-    /// <summary>
-    /// The members have agreed on a new build of the application, which must be started instead of this build.
-    /// </summary>
+    /// <summary>The members have agreed on a new build of the application, which must be started instead of this build.</summary>
     public const int Upgrade = 3;
 }

@@ -23,9 +23,7 @@ internal enum EffectKind : byte
     /// <summary>Authenticate the vote or message and send it to <see cref="Effect.To"/>.</summary>
     Send,
 
-    /// <summary>
-    /// Send <see cref="Effect.Envelope"/> to <see cref="Effect.To"/> unchanged: somebody else authenticated it.
-    /// </summary>
+    /// <summary>Send <see cref="Effect.Envelope"/> to <see cref="Effect.To"/> unchanged: somebody else authenticated it.</summary>
     Relay,
 
     /// <summary>Authenticate <see cref="Effect.ReplyMessage"/> and send it to its client.</summary>
@@ -49,9 +47,7 @@ internal enum EffectKind : byte
     /// <summary>Log, count and show <see cref="Effect.Evidence"/>: a replica is faulty.</summary>
     Accuse,
 
-    /// <summary>
-    /// Pass <see cref="Effect.Event"/> to logs, traces and metrics. Nothing in the protocol depends on it.
-    /// </summary>
+    /// <summary>Pass <see cref="Effect.Event"/> to logs, traces and metrics. Nothing in the protocol depends on it.</summary>
     Report,
 }
 
@@ -88,9 +84,7 @@ internal readonly struct Effect
     /// <summary>The destination of <see cref="EffectKind.Send"/> and <see cref="EffectKind.Relay"/>.</summary>
     public ReplicaId To { get; }
 
-    /// <summary>
-    /// True if the effect sends a PREPARE or COMMIT (<see cref="Vote"/>), and false for any other message.
-    /// </summary>
+    /// <summary>True if the effect sends a PREPARE or COMMIT (<see cref="Vote"/>), and false for any other message.</summary>
     public bool IsVote => _subject is null && _vote.Phase != 0;
 
     /// <summary>The vote that is broadcast or sent, if <see cref="IsVote"/>.</summary>

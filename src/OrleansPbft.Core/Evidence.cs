@@ -27,15 +27,11 @@ internal enum EvidenceKind : byte
     /// <summary>During a state transfer, a peer sent a chunk that does not match the certified digest.</summary>
     WrongChunk,
 
-    /// <summary>
-    /// A primary proposed a request that its client did not sign. It must verify signatures before it proposes.
-    /// </summary>
+    /// <summary>A primary proposed a request that its client did not sign. It must verify signatures before it proposes.</summary>
     UnverifiedRequest,
 }
 
-/// <summary>
-/// Shows that a replica sent something that no correct replica sends. Evidence is kept and shown, never thrown.
-/// </summary>
+/// <summary>Shows that a replica sent something that no correct replica sends. Evidence is kept and shown, never thrown.</summary>
 /// <param name="Second">The digest that contradicts it.</param>
 /// <param name="FirstEnvelope">The first signed message, where it was kept; else empty.</param>
 /// <param name="SecondEnvelope">The second signed message, where it was kept; else empty.</param>

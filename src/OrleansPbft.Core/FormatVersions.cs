@@ -27,9 +27,7 @@ internal static class FormatVersions
     /// <summary>Returns true if replicas keep each other's <see cref="JournalPosition"/>.</summary>
     public static bool HasJournalPositions(ProtocolOptions options) => options.FormatVersion >= 3;
 
-    /// <summary>
-    /// Returns an error message if the cluster's format version is too new for this build, and otherwise null.
-    /// </summary>
+    /// <summary>Returns an error message if the cluster's format version is too new for this build, and otherwise null.</summary>
     public static string? FindUnsupported(ProtocolOptions options) =>
         options.FormatVersion <= Newest
             ? null

@@ -104,9 +104,7 @@ internal interface IReplicaState
     /// <summary>True if a checkpoint is not computed yet, but this replica has all the batches that lead to it.</summary>
     bool IsAboutToReach(SequenceNumber checkpoint);
 
-    /// <summary>
-    /// The final reply to a request that was executed or never will be. Null if it may still be executed.
-    /// </summary>
+    /// <summary>The final reply to a request that was executed or never will be. Null if it may still be executed.</summary>
     Reply? FindReply(Request request);
 
     /// <summary>True if the replicated access list admits the client.</summary>
@@ -123,9 +121,7 @@ internal interface IReplicaState
     /// <summary>True if a committed batch or a draft has not been executed yet.</summary>
     bool HasWaitingBatch { get; }
 
-    /// <summary>
-    /// This replica's last finished run of grain calls before their ordering; null if there was none.
-    /// </summary>
+    /// <summary>This replica's last finished run of grain calls before their ordering; null if there was none.</summary>
     EndorsedTrial? LastTrial { get; }
 
     // RequestPool and NullRequester

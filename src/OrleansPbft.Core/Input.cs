@@ -68,9 +68,7 @@ internal enum InputKind : byte
     /// </summary>
     StateSaved,
 
-    /// <summary>
-    /// The host's wall clock was set, or has drifted from the monotonic clock that the host passes to each step.
-    /// </summary>
+    /// <summary>The host's wall clock was set, or has drifted from the monotonic clock that the host passes to each step.</summary>
     WallClock,
 
     /// <summary>The host asks the replica to step down as primary, for example before a graceful shutdown.</summary>

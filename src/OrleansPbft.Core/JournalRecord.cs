@@ -32,9 +32,7 @@ internal enum JournalRecordKind : byte
     /// </summary>
     StableState,
 
-    /// <summary>
-    /// This replica has permanently left all views before the record's view. The record contains the VIEW-CHANGE.
-    /// </summary>
+    /// <summary>This replica has permanently left all views before the record's view. The record contains the VIEW-CHANGE.</summary>
     ViewLeft,
 
     /// <summary>The record's view became active at this replica. The record contains the NEW-VIEW.</summary>

@@ -54,17 +54,13 @@ internal enum ProtocolEventKind : byte
     /// <summary>This replica's state differs from the state that a quorum certified.</summary>
     StateDiverged,
 
-    /// <summary>
-    /// This replica wants to replace the view's primary, for a <see cref="ProtocolEvent.SuspicionCause"/>.
-    /// </summary>
+    /// <summary>This replica wants to replace the view's primary, for a <see cref="ProtocolEvent.SuspicionCause"/>.</summary>
     Suspected,
 
     /// <summary>This replica has left all views before the event's view.</summary>
     ViewChangeStarted,
 
-    /// <summary>
-    /// The event's view is now active at this replica. The sequence number is the view's starting checkpoint.
-    /// </summary>
+    /// <summary>The event's view is now active at this replica. The sequence number is the view's starting checkpoint.</summary>
     ViewEntered,
 
     /// <summary>This replica asked <see cref="ProtocolEvent.About"/> for a batch that it lacks.</summary>
@@ -110,24 +106,16 @@ internal enum ProtocolEventKind : byte
     /// <summary>This replica has ended its trial of the draft with this digest, for slot n.</summary>
     Endorsed,
 
-    /// <summary>
-    /// This replica could not finish a call of slot n, or a read. The detail names the call and the reason.
-    /// </summary>
+    /// <summary>This replica could not finish a call of slot n, or a read. The detail names the call and the reason.</summary>
     CallAbandoned,
 
-    /// <summary>
-    /// Slot n has another outcome than this replica computed. The detail names the call and the difference.
-    /// </summary>
+    /// <summary>Slot n has another outcome than this replica computed. The detail names the call and the difference.</summary>
     Outvoted,
 
-    /// <summary>
-    /// A call of slot n has failed, because the replicas computed different outcomes. The detail names the call.
-    /// </summary>
+    /// <summary>A call of slot n has failed, because the replicas computed different outcomes. The detail names the call.</summary>
     NotAgreed,
 
-    /// <summary>
-    /// Follows <see cref="NotAgreed"/>. The detail says how a peer's outcome differs from this replica's.
-    /// </summary>
+    /// <summary>Follows <see cref="NotAgreed"/>. The detail says how a peer's outcome differs from this replica's.</summary>
     OutcomesDiffer,
 
     /// <summary>A call of slot n has failed, because too few replicas could finish it. The detail names the call.</summary>

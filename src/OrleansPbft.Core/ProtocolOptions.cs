@@ -1,8 +1,6 @@
 namespace OrleansPbft;
 
-/// <summary>
-/// Everything about the protocol that can be configured. All replicas of a cluster must have the same options.
-/// </summary>
+/// <summary>Everything about the protocol that can be configured. All replicas of a cluster must have the same options.</summary>
 /// <remarks>Setting a property never throws. The limits are checked together before a replica starts.</remarks>
 /// <example>
 /// <code>
@@ -23,9 +21,7 @@ internal sealed record ProtocolOptions
     /// <value>128 by default; 1 to 65,536, and at most half of <see cref="LogWindow"/>.</value>
     public int CheckpointInterval { get; set; } = 128;
 
-    /// <summary>
-    /// For how many sequence numbers beyond the last stable checkpoint a replica votes (the paper's L).
-    /// </summary>
+    /// <summary>For how many sequence numbers beyond the last stable checkpoint a replica votes (the paper's L).</summary>
     /// <value>
     /// 256 by default; at most 16,384. It is at least twice <see cref="CheckpointInterval"/>, so that the primary need
     /// not pause while a checkpoint becomes stable.
@@ -49,9 +45,7 @@ internal sealed record ProtocolOptions
     /// <value>25 ms by default; 0 to 1 s.</value>
     public TimeSpan MaxBatchDelay { get; set; } = TimeSpan.FromMilliseconds(25);
 
-    /// <summary>
-    /// How many proposals may be outstanding (proposed and not yet executed) before the primary waits.
-    /// </summary>
+    /// <summary>How many proposals may be outstanding (proposed and not yet executed) before the primary waits.</summary>
     /// <value>4 by default; 1 to <see cref="LogWindow"/>.</value>
     public int Pipeline { get; set; } = 4;
 
@@ -134,9 +128,7 @@ internal sealed record ProtocolOptions
     /// <value>86,400 (a day) by default; 60 or more.</value>
     public int CallIdRetentionSeconds { get; set; } = DefaultCallIdRetentionSeconds;
 
-    /// <summary>
-    /// The version of the messages, records and results that the cluster uses (see <c>pbft docs compatibility</c>).
-    /// </summary>
+    /// <summary>The version of the messages, records and results that the cluster uses (see <c>pbft docs compatibility</c>).</summary>
     /// <remarks>
     /// Until this version is raised, a newer release of OrleansPbft behaves like the older release, so an upgrade can
     /// be rolled back.
@@ -156,9 +148,7 @@ internal sealed record ProtocolOptions
     /// <value>50 ms by default; above 0, and at most 1 min.</value>
     public TimeSpan BusyRetryAfter { get; set; } = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>
-    /// How long a replica lets a request wait, with nothing at all being executed, before it suspects the primary.
-    /// </summary>
+    /// <summary>How long a replica lets a request wait, with nothing at all being executed, before it suspects the primary.</summary>
     /// <value>2 s by default; above <see cref="MaxBatchDelay"/>, and at most 1 h.</value>
     public TimeSpan RequestTimeout { get; set; } = TimeSpan.FromSeconds(2);
 
@@ -187,9 +177,7 @@ internal sealed record ProtocolOptions
     /// <value>750 ms by default; 30 ms to 1 h.</value>
     public TimeSpan SilenceTimeout { get; set; } = TimeSpan.FromMilliseconds(750);
 
-    /// <summary>
-    /// How long a new view may take to begin and make progress. It doubles with each view without progress.
-    /// </summary>
+    /// <summary>How long a new view may take to begin and make progress. It doubles with each view without progress.</summary>
     /// <remarks>The time counts once a quorum has left the old view. Progress resets the time-out.</remarks>
     /// <value>2 s by default; above 0, and at most <see cref="MaxViewChangeTimeout"/>.</value>
     public TimeSpan ViewChangeTimeout { get; set; } = TimeSpan.FromSeconds(2);
@@ -222,14 +210,10 @@ internal sealed record ProtocolOptions
     /// </summary>
     internal int RangeBytes { get; init; } = DefaultRangeBytes;
 
-    /// <summary>
-    /// How many bytes the <see cref="ChangeSetLog"/> may take, however small the state is. Only tests lower it.
-    /// </summary>
+    /// <summary>How many bytes the <see cref="ChangeSetLog"/> may take, however small the state is. Only tests lower it.</summary>
     internal int MinHistoryBytes { get; init; } = DefaultMinHistoryBytes;
 
-    /// <summary>
-    /// How many look-ups make a job of the <see cref="Prefetcher"/> worth its start. Only tests lower it.
-    /// </summary>
+    /// <summary>How many look-ups make a job of the <see cref="Prefetcher"/> worth its start. Only tests lower it.</summary>
     internal int MinPrefetchedRows { get; init; } = 64;
 
     /// <summary>A draft with this many grain calls is first sent to only f + 1 replicas. Only tests lower it.</summary>

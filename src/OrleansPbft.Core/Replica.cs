@@ -551,9 +551,7 @@ internal sealed class Replica : IReplicaState
         }
     }
 
-    /// <summary>
-    /// Routes events and polls the components until nothing more happens. Then asks for the next tick.
-    /// </summary>
+    /// <summary>Routes events and polls the components until nothing more happens. Then asks for the next tick.</summary>
     private void RunToCompletion()
     {
         var events = _context.Events;

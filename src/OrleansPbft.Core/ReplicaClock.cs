@@ -1,8 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// The time as a replica sees it. The replica reads no clock itself. Its host passes the time in with each input.
-/// </summary>
+/// <summary>The time as a replica sees it. The replica reads no clock itself. Its host passes the time in with each input.</summary>
 /// <remarks>
 /// Time-outs count only while the replica runs. So a replica whose process was paused does not suspect the primary
 /// because of that pause.
@@ -13,9 +11,7 @@ internal sealed class ReplicaClock(ProtocolOptions options)
     private Instant _wakeAt = Instant.Never; // by the host's clock
     private long _wallOffset; // how many microseconds the wall clock is ahead of the host's clock
 
-    /// <summary>
-    /// The clock for time-outs: the host's steady clock, without the time in which the replica did not run.
-    /// </summary>
+    /// <summary>The clock for time-outs: the host's steady clock, without the time in which the replica did not run.</summary>
     public Instant Now { get; private set; }
 
     /// <summary>The host's wall-clock time, for timestamps that other replicas compare with their clocks.</summary>
@@ -39,9 +35,7 @@ internal sealed class ReplicaClock(ProtocolOptions options)
 
     public void OnWoken() => _wakeAt = Instant.Never;
 
-    /// <summary>
-    /// Asks the host to wake the replica at <paramref name="due"/>, unless an earlier wake-up is already requested.
-    /// </summary>
+    /// <summary>Asks the host to wake the replica at <paramref name="due"/>, unless an earlier wake-up is already requested.</summary>
     public void WakeBy(Instant due, EffectBuffer output)
     {
         if (due == Instant.Never)

@@ -22,9 +22,7 @@ internal sealed class ReplicaContext(ReplicaId self, ProtocolOptions options, IR
 
     public IReplicaScheduler Scheduler { get; set; } = InlineScheduler.Instance;
 
-    /// <summary>
-    /// The background computations that may still be running, also those whose results are no longer wanted.
-    /// </summary>
+    /// <summary>The background computations that may still be running, also those whose results are no longer wanted.</summary>
     public List<Job> Jobs { get; } = [];
 
     /// <summary>How many protocol violations of peers this replica has reported since it started.</summary>
@@ -96,9 +94,7 @@ internal abstract class ReplicaComponent(ReplicaContext context)
     /// </summary>
     protected bool CanReply => !Replica.IsSplit && !Replica.IsDiverged && Replica.IsStateDurable;
 
-    /// <summary>
-    /// Does what is due in the current state. It is called after each input, and again after each event.
-    /// </summary>
+    /// <summary>Does what is due in the current state. It is called after each input, and again after each event.</summary>
     public virtual void Poll() { }
 
     protected void Emit(in Effect effect) => context.Output.Add(effect);

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// A notification between a replica's components. <see cref="Replica"/> routes it within the same step.
-/// </summary>
+/// <summary>A notification between a replica's components. <see cref="Replica"/> routes it within the same step.</summary>
 internal abstract record ReplicaEvent
 {
     /// <summary>The primary of the current view has signed something that no correct primary signs.</summary>
@@ -17,9 +15,7 @@ internal abstract record ReplicaEvent
     /// <summary>A quorum has sent VIEW-CHANGEs, so the new primary can be expected to begin its view.</summary>
     public sealed record ViewChangeQuorumReached : ReplicaEvent;
 
-    /// <summary>
-    /// A view begins at a checkpoint above our stable checkpoint. The log window must move there first.
-    /// </summary>
+    /// <summary>A view begins at a checkpoint above our stable checkpoint. The log window must move there first.</summary>
     public sealed record StartingCheckpointChosen(CheckpointCertificate Certificate) : ReplicaEvent;
 
     /// <summary>The view is active now.</summary>
@@ -34,9 +30,7 @@ internal abstract record ReplicaEvent
     /// <summary>This replica begins the trial of the primary's draft for the next sequence number.</summary>
     public sealed record TrialStarted : ReplicaEvent;
 
-    /// <summary>
-    /// A batch was executed, except for its <paramref name="Deferred"/> requests, which must be ordered again.
-    /// </summary>
+    /// <summary>A batch was executed, except for its <paramref name="Deferred"/> requests, which must be ordered again.</summary>
     public sealed record BatchExecuted(SequenceNumber Sequence, Batch Batch, IReadOnlySet<RequestId> Deferred)
         : ReplicaEvent;
 
@@ -73,9 +67,7 @@ internal abstract record ReplicaEvent
     /// </summary>
     public sealed record Stalled : ReplicaEvent;
 
-    /// <summary>
-    /// A trial or a read has ended. Its result is not valid if the state was lost or replaced meanwhile.
-    /// </summary>
+    /// <summary>A trial or a read has ended. Its result is not valid if the state was lost or replaced meanwhile.</summary>
     public sealed record ServiceJobEnded(ServiceJob Job, bool IsValid) : ReplicaEvent;
 
     /// <summary>Our leader's draft has its outcome and endorsements, and can be proposed.</summary>

@@ -1,9 +1,7 @@
 namespace OrleansPbft.Core;
 
 /// <summary>A one-word summary of a replica's condition, for operators.</summary>
-/// <remarks>
-/// Replicas send each other the numeric values (<see cref="HealthMessage"/>), so the values must not change.
-/// </remarks>
+/// <remarks>Replicas send each other the numeric values (<see cref="HealthMessage"/>), so the values must not change.</remarks>
 internal enum ReplicaCondition
 {
     /// <summary>The replica votes, executes and replies.</summary>

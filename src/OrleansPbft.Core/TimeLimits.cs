@@ -87,9 +87,7 @@ internal static class TimeLimits
 
     // Connections.
 
-    /// <summary>
-    /// A connection on which nothing has arrived for this long is dead. A silo sends something every second or two.
-    /// </summary>
+    /// <summary>A connection on which nothing has arrived for this long is dead. A silo sends something every second or two.</summary>
     public static readonly TimeSpan Silence = TimeSpan.FromSeconds(5);
 
     // Callers. Each waits longer than the one that it calls, so that the innermost error reaches the user.

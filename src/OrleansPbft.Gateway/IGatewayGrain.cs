@@ -33,9 +33,7 @@ internal interface IGatewayGrain : IGrainWithIntegerKey
     [Alias("Send")]
     Task Send(ulong to, ReadOnlyMemory<byte> envelope, string? traceParent, Guid listener);
 
-    /// <summary>
-    /// Gets the replies to a client that have arrived at this silo, and waits a moment if there are none.
-    /// </summary>
+    /// <summary>Gets the replies to a client that have arrived at this silo, and waits a moment if there are none.</summary>
     /// <param name="listener">
     /// An id that the caller chooses for its mailbox. The mailbox gets replies after its first <see cref="Send"/>.
     /// </param>

@@ -43,9 +43,7 @@ internal sealed class EpochContext : IReplicaEpoch
     /// <summary>The description of this epoch that clients need: membership, options and services.</summary>
     public ClusterInfo Info { get; }
 
-    /// <summary>
-    /// The certified configurations of all epochs up to this epoch. Null for a local cluster, which has no epochs.
-    /// </summary>
+    /// <summary>The certified configurations of all epochs up to this epoch. Null for a local cluster, which has no epochs.</summary>
     public ClusterFile? File { get; }
 
     /// <summary>The configuration of this epoch; null for a local cluster.</summary>
@@ -94,9 +92,7 @@ internal sealed class EpochContext : IReplicaEpoch
     /// <summary>Verifies each signature once for the whole process.</summary>
     public SignatureVerifier Signatures { get; }
 
-    /// <summary>
-    /// Verifies the signed messages of this epoch. This verifier has no MAC keys, so it cannot check MACs.
-    /// </summary>
+    /// <summary>Verifies the signed messages of this epoch. This verifier has no MAC keys, so it cannot check MACs.</summary>
     public EnvelopeVerifier Verifier { get; }
 
     /// <summary>Creates a cluster without epochs, whose replicas are all in this process.</summary>

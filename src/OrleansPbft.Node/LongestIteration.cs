@@ -1,8 +1,6 @@
 namespace OrleansPbft.Node;
 
-/// <summary>
-/// Tracks the longest recent iteration of a replica's event loop, and logs the cause of long iterations.
-/// </summary>
+/// <summary>Tracks the longest recent iteration of a replica's event loop, and logs the cause of long iterations.</summary>
 internal sealed class LongestIteration(ReplicaId replica, ILogger log)
 {
     /// <summary>An iteration of this length is logged. By default, peers suspect a primary after 750 ms of silence.</summary>

@@ -14,9 +14,7 @@ internal sealed class PbftNode : IDisposable
     private readonly ReplicaHost? _onlyReplica;
     private readonly NodeScheduler? _scheduler;
 
-    /// <summary>
-    /// Creates a node of a cluster whose configuration never changes, as when all replicas run in one process.
-    /// </summary>
+    /// <summary>Creates a node of a cluster whose configuration never changes, as when all replicas run in one process.</summary>
     public PbftNode(ReplicaHost replica) => _onlyReplica = replica;
 
     /// <summary>Makes a member's node. It has no replica until <see cref="Epochs"/> has opened its directory.</summary>
@@ -51,9 +49,7 @@ internal sealed class PbftNode : IDisposable
         _scheduler.Start(new EpochWatcher(Epochs.Host, Epochs, _scheduler).RunAsync);
     }
 
-    /// <summary>
-    /// Keeps the member in its current epoch from now on. The replica keeps running. Any thread may call it.
-    /// </summary>
+    /// <summary>Keeps the member in its current epoch from now on. The replica keeps running. Any thread may call it.</summary>
     public void StopFollowingEpochs() => _scheduler?.Stop();
 
     /// <summary>
@@ -75,9 +71,7 @@ internal sealed class PbftNode : IDisposable
     /// <inheritdoc cref="ReplicaLoop.Flush"/>
     public void Flush() => Replica!.Loop.Flush();
 
-    /// <summary>
-    /// Erases the replica's MAC keys, and closes the member's journal directory. No iteration may run afterwards.
-    /// </summary>
+    /// <summary>Erases the replica's MAC keys, and closes the member's journal directory. No iteration may run afterwards.</summary>
     public void Dispose()
     {
         _onlyReplica?.Dispose();

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Node;
 
-/// <summary>
-/// Counts, by reason, the received messages that were dropped before the replica saw them. Thread-safe.
-/// </summary>
+/// <summary>Counts, by reason, the received messages that were dropped before the replica saw them. Thread-safe.</summary>
 internal sealed class RejectCounter
 {
     private static readonly string[] RejectNames = Enum.GetNames<RejectReason>();

@@ -211,9 +211,7 @@ internal sealed class ReplicaHost : IDisposable
             Timeout = _context.Options.RequestTimeout,
         };
 
-    /// <summary>
-    /// Delivers the primary's own PRE-PREPAREs directly to its loop, and passes all other messages to the network.
-    /// </summary>
+    /// <summary>Delivers the primary's own PRE-PREPAREs directly to its loop, and passes all other messages to the network.</summary>
     /// <remarks>
     /// A primary never retransmits to itself, so its own copy must not pass through a network queue that may lose it.
     /// </remarks>

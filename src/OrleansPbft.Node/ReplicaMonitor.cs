@@ -116,9 +116,7 @@ internal sealed class ReplicaMonitor(
 
     private ReplicaId Id => context.Replica;
 
-    /// <summary>
-    /// Gets the status of the replica. This waits while the replica handles inputs, but does not wait for the disk.
-    /// </summary>
+    /// <summary>Gets the status of the replica. This waits while the replica handles inputs, but does not wait for the disk.</summary>
     public ReplicaStatusDocument GetStatus()
     {
         var health = Health;
@@ -309,9 +307,7 @@ internal sealed class ReplicaMonitor(
             _divergence = new(what.Sequence.Value, Names: what.Detail);
     }
 
-    /// <summary>
-    /// An immutable copy of the replica's figures after one iteration, so that readers never see a partial update.
-    /// </summary>
+    /// <summary>An immutable copy of the replica's figures after one iteration, so that readers never see a partial update.</summary>
     private sealed record Stats(
         ReplicaCondition Condition = default,
         View View = default,

@@ -12,9 +12,7 @@ internal sealed class StateLease(StateSnapshot state, CheckpointCertificate cert
 
     public CheckpointCertificate Certificate => certificate;
 
-    /// <summary>
-    /// Asks the replica to repair its stored state, in which the lease's holder has found corrupt or missing data.
-    /// </summary>
+    /// <summary>Asks the replica to repair its stored state, in which the lease's holder has found corrupt or missing data.</summary>
     /// <remarks>
     /// Does nothing if a repair has begun since the lease was taken. That repair already verifies the whole state, and
     /// a report about the older, leased state would only restart it.

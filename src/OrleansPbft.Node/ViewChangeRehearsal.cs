@@ -18,9 +18,7 @@ internal sealed class ViewChangeRehearsal : ILoopObserver
 
     private ViewChangeRehearsal() { }
 
-    /// <summary>
-    /// Executes a request, makes the primary ask for a view change, and executes another request in the next view.
-    /// </summary>
+    /// <summary>Executes a request, makes the primary ask for a view change, and executes another request in the next view.</summary>
     /// <returns>A snapshot of each replica at the end.</returns>
     /// <exception cref="InvalidOperationException">
     /// A replica halted. The silo's real replica would fail in the same way.

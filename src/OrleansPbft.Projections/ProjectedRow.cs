@@ -1,8 +1,6 @@
 namespace OrleansPbft;
 
-/// <summary>
-/// The base class of the rows of a <see cref="Projection{TContext}"/>. The projection sets these columns.
-/// </summary>
+/// <summary>The base class of the rows of a <see cref="Projection{TContext}"/>. The projection sets these columns.</summary>
 [Index(nameof(GrainHash))]
 public abstract class ProjectedRow
 {

@@ -85,9 +85,7 @@ public sealed class GrainProjectionBuilder
     internal GrainProjectionBuilder(ProjectionBuilder projection, string grain) =>
         (_projection, _grain) = (projection, grain);
 
-    /// <summary>
-    /// Maps the stored fields of each grain to one row. A field <c>_cents</c> is read into the member <c>Cents</c>.
-    /// </summary>
+    /// <summary>Maps the stored fields of each grain to one row. A field <c>_cents</c> is read into the member <c>Cents</c>.</summary>
     /// <param name="map">Creates the row from the grain's key and fields.</param>
     /// <returns>This builder.</returns>
     /// <exception cref="ArgumentException">The class of rows has a mapping already, or the value's type cannot be read.</exception>

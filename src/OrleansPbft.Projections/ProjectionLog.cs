@@ -28,9 +28,7 @@ internal static partial class ProjectionLog
         string reason
     );
 
-    /// <summary>
-    /// The table of a projection's removed mapping still exists. The entry has the command that drops it.
-    /// </summary>
+    /// <summary>The table of a projection's removed mapping still exists. The entry has the command that drops it.</summary>
     [LoggerMessage(4104, LogLevel.Warning, "The projection {Name} has left a table behind. {Advice}")]
     public static partial void TableUnmapped(this ILogger log, string name, string advice);
 }

@@ -1,8 +1,6 @@
 namespace OrleansPbft;
 
-/// <summary>
-/// Adds a <see cref="Projection{TContext}"/> to a host, which keeps Entity Framework tables up to date.
-/// </summary>
+/// <summary>Adds a <see cref="Projection{TContext}"/> to a host, which keeps Entity Framework tables up to date.</summary>
 public static class ProjectionServiceCollectionExtensions
 {
     /// <summary>Keeps tables of a context up to date with replicated grains, while the host runs.</summary>

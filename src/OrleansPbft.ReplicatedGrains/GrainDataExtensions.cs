@@ -10,9 +10,7 @@ public static class GrainDataExtensions
     /// <param name="after"><see cref="KeyPage.Next"/> of the previous page; null for the first page.</param>
     /// <param name="limit">The maximum number of keys, from 1 to 1,000.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
-    /// <returns>
-    /// A page of keys, sorted by their UTF-8 bytes. A page of long keys may be shorter than the limit.
-    /// </returns>
+    /// <returns>A page of keys, sorted by their UTF-8 bytes. A page of long keys may be shorter than the limit.</returns>
     /// <exception cref="UnauthorizedAccessException">The client may not read the keys.</exception>
     /// <exception cref="PbftOperationException">
     /// The limit is out of range, or the cluster has no such grain type.

@@ -98,14 +98,10 @@ public abstract class ReplicatedGrain : IGrainBase, IGrainInstance
     /// <summary>The name that a role authority assigned to <see cref="Caller"/> itself; null if it has none.</summary>
     protected string? ClientName => Transaction.ClientInfo?.Name;
 
-    /// <summary>
-    /// Sends requests to the cluster's members to act in the outside world, for example to make a payment.
-    /// </summary>
+    /// <summary>Sends requests to the cluster's members to act in the outside world, for example to make a payment.</summary>
     protected GrainOutbox Outbox => new(Activation.UseCall());
 
-    /// <summary>
-    /// The replicated grain that made this call; null for a call from a client, a reminder or an outbox callback.
-    /// </summary>
+    /// <summary>The replicated grain that made this call; null for a call from a client, a reminder or an outbox callback.</summary>
     protected IReplicatedGrain? CallingGrain => Transaction.CallingGrain;
 
     /// <summary>Gets other replicated grains. Calls join this transaction, unless they are <c>[OneWay]</c>.</summary>
@@ -255,9 +251,7 @@ public abstract class ReplicatedGrain : IGrainBase, IGrainInstance
     /// Checks a role of the user on whose behalf <see cref="Caller"/> calls, or of the client itself if there is no
     /// user.
     /// </summary>
-    /// <returns>
-    /// True if that user or client has the role; false otherwise, and if the transaction has no caller.
-    /// </returns>
+    /// <returns>True if that user or client has the role; false otherwise, and if the transaction has no caller.</returns>
     protected bool IsInRole(string role) => Transaction.CallerInfo?.Roles.Contains(role) == true;
 
     /// <summary>Checks that an organisation has a domain in this cluster, for example before a transfer to it.</summary>
@@ -425,9 +419,7 @@ public abstract class ReplicatedGrain<TState> : ReplicatedGrain
     /// <exception cref="OperationRejectedException">The call is read-only.</exception>
     protected Task ClearStateAsync() => Storage.ClearStateAsync();
 
-    /// <summary>
-    /// Stores the state even if it is still the default. A changed state is stored without calling this method.
-    /// </summary>
+    /// <summary>Stores the state even if it is still the default. A changed state is stored without calling this method.</summary>
     /// <returns>A completed task.</returns>
     /// <exception cref="OperationRejectedException">
     /// The state cannot be serialized, or the call is read-only.

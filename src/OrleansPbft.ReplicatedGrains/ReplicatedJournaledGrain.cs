@@ -136,9 +136,7 @@ public abstract class ReplicatedJournaledGrain<TState, TEvent> : ReplicatedGrain
         return Task.FromResult<IReadOnlyList<TEvent>>(page);
     }
 
-    /// <summary>
-    /// Deletes all events and resets the state. The cost has a small bound, whatever the number of events.
-    /// </summary>
+    /// <summary>Deletes all events and resets the state. The cost has a small bound, whatever the number of events.</summary>
     /// <param name="cancellationToken">Not used.</param>
     /// <returns>A completed task.</returns>
     /// <exception cref="OperationRejectedException">The call is read-only.</exception>

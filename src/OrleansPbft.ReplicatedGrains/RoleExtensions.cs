@@ -108,9 +108,7 @@ public static class RoleExtensions
         );
     }
 
-    /// <summary>
-    /// Lets a named client make calls on behalf of users, with <see cref="UserClientExtensions.ForUser"/>.
-    /// </summary>
+    /// <summary>Lets a named client make calls on behalf of users, with <see cref="UserClientExtensions.ForUser"/>.</summary>
     /// <param name="authority">A client with the key of a role authority.</param>
     /// <param name="client">The client, such as a web server.</param>
     /// <param name="users">

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Security;
 
-/// <summary>
-/// Sends envelopes. No method blocks or throws. An envelope may be lost, because the protocol retransmits.
-/// </summary>
+/// <summary>Sends envelopes. No method blocks or throws. An envelope may be lost, because the protocol retransmits.</summary>
 internal interface IEnvelopeSink
 {
     /// <summary>Sends an envelope to a replica.</summary>

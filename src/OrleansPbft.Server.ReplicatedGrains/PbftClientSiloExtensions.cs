@@ -21,9 +21,7 @@ public static class PbftClientSiloExtensions
     /// Makes a silo a client of the replicas. If they run in the silo's own Orleans cluster, call this on every silo,
     /// with <see cref="PbftClientOptionsExtensions.UseOrleans"/>, and after any <c>AddPbftOrleansClusterMember</c>.
     /// </summary>
-    /// <remarks>
-    /// Invalid options or files fail the host's start with the exceptions of <see cref="PbftClient.ConnectAsync"/>.
-    /// </remarks>
+    /// <remarks>Invalid options or files fail the host's start with the exceptions of <see cref="PbftClient.ConnectAsync"/>.</remarks>
     /// <param name="builder">The silo's builder.</param>
     /// <param name="configure">
     /// Sets the options, which must name the same key on all silos. <c>Configure&lt;PbftClientOptions&gt;</c> sets them too.

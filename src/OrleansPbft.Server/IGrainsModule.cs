@@ -7,9 +7,7 @@ namespace OrleansPbft.Server;
 /// </remarks>
 internal interface IGrainsModule
 {
-    /// <summary>
-    /// Null in a program that refers to this project alone, as <c>silo</c> does. The package has both assemblies.
-    /// </summary>
+    /// <summary>Null in a program that refers to this project alone, as <c>silo</c> does. The package has both assemblies.</summary>
     static IGrainsModule? Deployed { get; } =
         Type.GetType("OrleansPbft.Server.GrainsModule, OrleansPbft.Server.ReplicatedGrains") is { } module
             ? (IGrainsModule?)Activator.CreateInstance(module)

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// The log messages of this project, except those of its transports. The event ids use the same ranges as NodeLog.
-/// </summary>
+/// <summary>The log messages of this project, except those of its transports. The event ids use the same ranges as NodeLog.</summary>
 internal static partial class Log
 {
     [LoggerMessage(1001, LogLevel.Information, "Cluster {Cluster}: {Size}, service {Service}, journals {Durable}")]
@@ -14,9 +12,7 @@ internal static partial class Log
         bool durable
     );
 
-    /// <summary>
-    /// The silo stops, because it runs a local cluster and a second silo has joined its Orleans cluster.
-    /// </summary>
+    /// <summary>The silo stops, because it runs a local cluster and a second silo has joined its Orleans cluster.</summary>
     [LoggerMessage(1020, LogLevel.Critical, "This silo stops. {Reason}")]
     public static partial void StopsBesideAnotherSilo(this ILogger log, string reason);
 
@@ -108,9 +104,7 @@ internal static partial class Log
     )]
     public static partial void UpgradeCannotRead(this ILogger log, long epoch, string loss);
 
-    /// <summary>
-    /// After an upgrade, the silo has not finished checking that the new program reads the whole state.
-    /// </summary>
+    /// <summary>After an upgrade, the silo has not finished checking that the new program reads the whole state.</summary>
     [LoggerMessage(
         1303,
         LogLevel.Information,
@@ -144,9 +138,7 @@ internal static partial class Log
     [LoggerMessage(1406, LogLevel.Warning, "Not all replicas are available. {Detail} For the cause, run 'pbft doctor'")]
     public static partial void Degraded(this ILogger log, string detail);
 
-    /// <summary>
-    /// The replica's clock, disk, membership table or sequence of batches, or the agreed time, needs attention.
-    /// </summary>
+    /// <summary>The replica's clock, disk, membership table or sequence of batches, or the agreed time, needs attention.</summary>
     [LoggerMessage(1403, LogLevel.Warning, "{Cause} {Remedy}")]
     public static partial void NeedsAttention(this ILogger log, string cause, string remedy);
 
@@ -159,9 +151,7 @@ internal static partial class Log
     )]
     public static partial void StopsAfterHalt(this ILogger log, int exitCode);
 
-    /// <summary>
-    /// The silo accepts fewer connections than configured, because its limit of open files is too low.
-    /// </summary>
+    /// <summary>The silo accepts fewer connections than configured, because its limit of open files is too low.</summary>
     [LoggerMessage(
         1405,
         LogLevel.Warning,

@@ -17,9 +17,7 @@ internal sealed class ExportWriter(Stream output, Stream spool, JavaScriptEncode
     /// <summary>Is called with each line that is written.</summary>
     public Action<ExportedEntry>? OnLine { get; init; }
 
-    /// <summary>
-    /// Takes the next row. The rows of each table must come together, and in the order of their keys.
-    /// </summary>
+    /// <summary>Takes the next row. The rows of each table must come together, and in the order of their keys.</summary>
     public void Write(string service, Row row)
     {
         if (service != ExportedEntry.GrainsTable)

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Services;
 
-/// <summary>
-/// One row of the replicated state, as a line of an export in JSON Lines (docs/reference/cluster-file.md).
-/// </summary>
+/// <summary>One row of the replicated state, as a line of an export in JSON Lines (docs/reference/cluster-file.md).</summary>
 /// <param name="Service">The name of the service's table that has the row.</param>
 internal readonly record struct ExportedEntry(string Service, Row Entry)
 {

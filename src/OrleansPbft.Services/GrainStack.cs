@@ -2,9 +2,7 @@ using System.Runtime.ExceptionServices;
 
 namespace OrleansPbft.Services;
 
-/// <summary>
-/// The stack that grain code needs. The default stack of a thread has between 0.5 and 8 MiB, by platform.
-/// </summary>
+/// <summary>The stack that grain code needs. The default stack of a thread has between 0.5 and 8 MiB, by platform.</summary>
 internal static class GrainStack
 {
     /// <summary>The stack size of every thread that runs grain code.</summary>
@@ -16,9 +14,7 @@ internal static class GrainStack
     /// </summary>
     public const int HandlerBytes = 40 << 10;
 
-    /// <summary>
-    /// Runs work on a new thread with that stack, waits for it, and passes on its result or exception.
-    /// </summary>
+    /// <summary>Runs work on a new thread with that stack, waits for it, and passes on its result or exception.</summary>
     public static T Run<T>(Func<T> work)
     {
         T result = default!;

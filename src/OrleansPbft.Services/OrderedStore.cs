@@ -65,9 +65,7 @@ internal sealed class OrderedStore
         set => _table.RowsScanned = value;
     }
 
-    /// <summary>
-    /// The underlying table, with all entries and their versions. The table's header stores <see cref="Revision"/>.
-    /// </summary>
+    /// <summary>The underlying table, with all entries and their versions. The table's header stores <see cref="Revision"/>.</summary>
     public StateTable State
     {
         get
@@ -130,9 +128,7 @@ internal sealed class OrderedStore
     /// <summary>The member that new marker rows name, to be credited for what <see cref="Purge"/> frees; null for none.</summary>
     public string? Deleter { get; set; }
 
-    /// <summary>
-    /// Hides all entries with a prefix by writing one marker row. <see cref="Purge"/> deletes the entries later.
-    /// </summary>
+    /// <summary>Hides all entries with a prefix by writing one marker row. <see cref="Purge"/> deletes the entries later.</summary>
     /// <remarks>
     /// Until they are purged, the entries count in <see cref="Count"/> and <see cref="Size"/>, and no key with the
     /// prefix can be written.

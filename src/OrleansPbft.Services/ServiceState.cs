@@ -42,9 +42,7 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
     /// <summary>Adds the cost of encoding or decoding a typed value to <see cref="Cost"/>.</summary>
     public void AddRecordCost(long cost) => _recordCost += cost;
 
-    /// <summary>
-    /// Deletes a value with all its parts. Returns false if there is no value at <paramref name="key"/>.
-    /// </summary>
+    /// <summary>Deletes a value with all its parts. Returns false if there is no value at <paramref name="key"/>.</summary>
     public bool Delete(string key) => DeleteParts(BytesOf(key, stackalloc byte[ShortKeyBytes]), 0);
 
     /// <summary>Enumerates the keys with a prefix, and their values. The state must not change meanwhile.</summary>

@@ -6,15 +6,11 @@ internal static class Spelling
     // Longer words get no suggestion, because the comparison would take too long.
     private const int MaxLength = 64;
 
-    /// <summary>
-    /// Returns " Did you mean '...'?" to append to an error message; empty if no known word is similar.
-    /// </summary>
+    /// <summary>Returns " Did you mean '...'?" to append to an error message; empty if no known word is similar.</summary>
     public static string Question(string written, IEnumerable<string> known) =>
         Nearest(written, known) is { } nearest ? $" Did you mean '{nearest}'?" : "";
 
-    /// <summary>
-    /// Finds the most similar known word; null if none is similar enough. It is never the written word itself.
-    /// </summary>
+    /// <summary>Finds the most similar known word; null if none is similar enough. It is never the written word itself.</summary>
     public static string? Nearest(string written, IEnumerable<string> known)
     {
         if (written.Length > MaxLength)

@@ -41,9 +41,7 @@ internal sealed class MemberDirectory : IDisposable
     private const string RetiredFile = "retired";
     private const string UpgradeCheckedFile = "upgrade-checked";
 
-    /// <summary>
-    /// The temporary name of the next epoch's cluster file, while that epoch's state and journal are being written.
-    /// </summary>
+    /// <summary>The temporary name of the next epoch's cluster file, while that epoch's state and journal are being written.</summary>
     private const string NextClusterFile = "cluster.next.json";
 
     private static readonly string NextKeyFile = ConfigFolder.NextOf(ConfigFolder.VotingKey);
@@ -73,9 +71,7 @@ internal sealed class MemberDirectory : IDisposable
         State = new(storage.CreateEngine());
     }
 
-    /// <summary>
-    /// The member's state database. All epochs share the database, so an epoch change copies no data.
-    /// </summary>
+    /// <summary>The member's state database. All epochs share the database, so an epoch change copies no data.</summary>
     public BufferedStateStorage State { get; }
 
     public string Name { get; }
@@ -134,9 +130,7 @@ internal sealed class MemberDirectory : IDisposable
         storage.WriteText(ConfigFolder.VotingKey, votingKey.ToPem());
     }
 
-    /// <summary>
-    /// Checks that a directory has neither a journal nor a voting key, so that it can replace a lost directory.
-    /// </summary>
+    /// <summary>Checks that a directory has neither a journal nor a voting key, so that it can replace a lost directory.</summary>
     /// <remarks>
     /// Even a key that has not voted here is refused. Overwriting the key is wrong, because the cluster may have
     /// installed it or may still do so. Reusing the key is unsafe, because a copy may have voted elsewhere.
@@ -322,9 +316,7 @@ internal sealed class MemberDirectory : IDisposable
         ReconcileKeys();
     }
 
-    /// <summary>
-    /// Reads the next cluster file that an interrupted epoch change has left. Returns null if there is none.
-    /// </summary>
+    /// <summary>Reads the next cluster file that an interrupted epoch change has left. Returns null if there is none.</summary>
     private static ClusterFile? ReadNextCluster(IJournalStorage storage, ClusterFile own) =>
         ReadCluster(storage, ClusterFile.ParseVerified, NextClusterFile) is { } next
         && next.Id == own.Id

@@ -28,9 +28,7 @@ internal static class AllowList
     public static bool IsKnown(string type) =>
         EntriesOf(type).Any(entry => entry.IsAllowed && entry.Types.Contains(type));
 
-    /// <summary>
-    /// Converts a member's compiled name to the list's spelling: "new" for ".ctor", and "X" for "get_X".
-    /// </summary>
+    /// <summary>Converts a member's compiled name to the list's spelling: "new" for ".ctor", and "X" for "get_X".</summary>
     public static string NameOf(string metadataName) =>
         metadataName == ".ctor" ? "new"
         : Matches("get_*", metadataName) || Matches("set_*", metadataName) ? metadataName["get_".Length..]

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Weaver;
 
-/// <summary>
-/// One entry of AllowList.txt: some members of .NET or Orleans, and what the build does when grain code uses them.
-/// </summary>
+/// <summary>One entry of AllowList.txt: some members of .NET or Orleans, and what the build does when grain code uses them.</summary>
 /// <param name="types">Patterns for the full names of types.</param>
 /// <param name="words">
 /// The words before the entry's colon: terms, which allow the members, and the id of a diagnostic, which reports them.
@@ -17,9 +15,7 @@ internal sealed class AllowListEntry(IReadOnlyList<string> types, string[] words
     public IReadOnlyList<AllowListTerm> Terms { get; } =
     [.. words.Where(static word => !IsRule(word)).Select(static word => new AllowListTerm(word))];
 
-    /// <summary>
-    /// The id of the error or warning that a use of the members causes, such as "PBFT001"; null for none.
-    /// </summary>
+    /// <summary>The id of the error or warning that a use of the members causes, such as "PBFT001"; null for none.</summary>
     public string? Rule { get; } = words.FirstOrDefault(IsRule);
 
     /// <summary>What a grain should do instead; null to give the default advice of <see cref="Rule"/>.</summary>

@@ -26,9 +26,7 @@ internal static class CecilExtensions
     public static bool Has(this ICustomAttributeProvider member, string attribute) =>
         member.HasCustomAttributes && member.CustomAttributes.Any(applied => applied.AttributeType.Name == attribute);
 
-    /// <summary>
-    /// True if the member, its property or a type around it is marked [Trusted], or its assembly is trusted.
-    /// </summary>
+    /// <summary>True if the member, its property or a type around it is marked [Trusted], or its assembly is trusted.</summary>
     public static bool IsTrusted(this IMemberDefinition member) =>
         member.IsMarkedTrusted()
         || (member.DeclaringType?.IsTrusted() ?? ((TypeDefinition)member).Module.IsTrusted())
@@ -76,9 +74,7 @@ internal static class CecilExtensions
             _ => [type],
         };
 
-    /// <summary>
-    /// Resolves <see cref="Parts"/>, and leaves out the types of the platform (<see cref="IsPlatform"/>).
-    /// </summary>
+    /// <summary>Resolves <see cref="Parts"/>, and leaves out the types of the platform (<see cref="IsPlatform"/>).</summary>
     public static IEnumerable<TypeDefinition> UserParts(this TypeReference type) =>
         type.Parts().Select(static part => part.Resolve()).Where(static part => part?.Module.IsPlatform() == false);
 

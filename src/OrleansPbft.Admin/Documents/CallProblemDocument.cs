@@ -34,9 +34,7 @@ public sealed record CallProblemDocument(
     /// <summary>A <see cref="Kind"/>: the agreed outcome took effect, but this replica had computed another.</summary>
     public const string Outvoted = "outvoted";
 
-    /// <summary>
-    /// A <see cref="Kind"/>: this replica could not finish the call, for example because the call hung.
-    /// </summary>
+    /// <summary>A <see cref="Kind"/>: this replica could not finish the call, for example because the call hung.</summary>
     public const string Abandoned = "abandoned";
 
     internal static readonly string[] Kinds = [NotAgreed, NotFinished, Outvoted, Abandoned];

@@ -5,9 +5,7 @@ namespace OrleansPbft.Admin;
 [Experimental("PBFT902")]
 public sealed record EventListDocument(EventDocument[] Items)
 {
-    /// <summary>
-    /// The HTTP path of this document. A request that accepts text/event-stream receives events as they happen.
-    /// </summary>
+    /// <summary>The HTTP path of this document. A request that accepts text/event-stream receives events as they happen.</summary>
     public const string Path = "/v1/events";
 
     /// <summary>How many events are listed by default.</summary>

@@ -53,9 +53,7 @@ public sealed record FaultDocument(
 [Experimental("PBFT902")]
 public sealed record FaultRequest(string Mode);
 
-/// <summary>
-/// The JSON that answers <c>POST</c> and <c>DELETE /v1/replicas/{id}/fault</c>: the faults after the change.
-/// </summary>
+/// <summary>The JSON that answers <c>POST</c> and <c>DELETE /v1/replicas/{id}/fault</c>: the faults after the change.</summary>
 /// <param name="Replica">The replica's id.</param>
 /// <param name="Mode">The replica's injected fault after the change. Null if the fault was cleared.</param>
 /// <param name="Faulty">How many replicas have injected faults now.</param>

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Admin;
 
-/// <summary>
-/// The JSON of <c>GET /v1/journal</c>: the journals (write-ahead logs) of a silo's replicas, if they keep any.
-/// </summary>
+/// <summary>The JSON of <c>GET /v1/journal</c>: the journals (write-ahead logs) of a silo's replicas, if they keep any.</summary>
 /// <param name="Items">The journals in the order of their replicas' ids.</param>
 [Experimental("PBFT902")]
 public sealed record JournalListDocument(JournalDocument[] Items)

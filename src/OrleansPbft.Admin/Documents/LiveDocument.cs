@@ -1,8 +1,6 @@
 namespace OrleansPbft.Admin;
 
-/// <summary>
-/// The JSON of <c>GET /v1/live</c>: the current throughput and latency, as measured by the replicas of this silo.
-/// </summary>
+/// <summary>The JSON of <c>GET /v1/live</c>: the current throughput and latency, as measured by the replicas of this silo.</summary>
 /// <param name="OperationsPerSecond">Operations that the most advanced replica of this silo executed in the last second.</param>
 /// <param name="BatchesPerSecond">Batches that the most advanced replica of this silo executed in the last second.</param>
 /// <param name="BatchMean">The mean number of requests in a batch over the last ten seconds. 0 if there was no batch.</param>

@@ -240,9 +240,7 @@ public sealed record PeerHealthDocument(
     /// <summary>The <see cref="State"/> of a peer from which no message has arrived recently.</summary>
     public const string Silent = "Silent";
 
-    /// <summary>
-    /// The <see cref="State"/> of a peer whose messages arrive, but which receives nothing from this replica.
-    /// </summary>
+    /// <summary>The <see cref="State"/> of a peer whose messages arrive, but which receives nothing from this replica.</summary>
     public const string OneWay = "OneWay";
 
     /// <summary>The <see cref="State"/> of a peer whose clock is too far from this replica's.</summary>

@@ -156,9 +156,7 @@ public sealed record TraceMessageDocument(
     /// <summary>The value of <see cref="From"/> and <see cref="To"/> for clients.</summary>
     public const int Client = -1;
 
-    /// <summary>
-    /// A <see cref="Mark"/>: the message was expected between two observed replicas, but did not arrive in time.
-    /// </summary>
+    /// <summary>A <see cref="Mark"/>: the message was expected between two observed replicas, but did not arrive in time.</summary>
     public const string Missing = "missing";
 
     /// <summary>A <see cref="Mark"/>: the message contradicts the messages of the other replicas.</summary>
@@ -170,9 +168,7 @@ public sealed record TraceMessageDocument(
     /// </summary>
     public const string Differing = "differing";
 
-    /// <summary>
-    /// A <see cref="Mark"/>: the message was retransmitted, because the first copy did not arrive in time.
-    /// </summary>
+    /// <summary>A <see cref="Mark"/>: the message was retransmitted, because the first copy did not arrive in time.</summary>
     public const string Resent = "resent";
 
     /// <summary>
@@ -195,9 +191,7 @@ public sealed record TraceMessageDocument(
 [Experimental("PBFT902")]
 public sealed record TraceEventDocument(int Replica, long AtUs, string Text);
 
-/// <summary>
-/// Serializes the HTTP API's documents about traces, events, throughput and journals. Null properties are omitted.
-/// </summary>
+/// <summary>Serializes the HTTP API's documents about traces, events, throughput and journals. Null properties are omitted.</summary>
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,

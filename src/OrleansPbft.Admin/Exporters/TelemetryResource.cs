@@ -32,9 +32,7 @@ internal sealed record TelemetryResource(string ServiceName)
     /// <summary>The cluster's id. Null if the cluster gets a new id at every start.</summary>
     public string? Cluster { get; init; }
 
-    /// <summary>
-    /// The name of this silo's member, which never changes; null if all replicas run in this process.
-    /// </summary>
+    /// <summary>The name of this silo's member, which never changes; null if all replicas run in this process.</summary>
     public string? Member { get; init; }
 
     /// <summary>The resource of a silo, named after its member. It stays the same across restarts and epochs.</summary>

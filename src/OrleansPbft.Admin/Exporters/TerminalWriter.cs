@@ -12,9 +12,7 @@ internal sealed class TerminalWriter(TextWriter terminal) : TextWriter(CultureIn
     /// </summary>
     public bool IsByLine { get; init; }
 
-    /// <summary>
-    /// The underlying writer, for the program's own colours and cursor movements. Never write untrusted text to it.
-    /// </summary>
+    /// <summary>The underlying writer, for the program's own colours and cursor movements. Never write untrusted text to it.</summary>
     public TextWriter Unescaped => terminal;
 
     public override Encoding Encoding => terminal.Encoding;

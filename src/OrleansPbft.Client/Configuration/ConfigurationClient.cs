@@ -63,9 +63,7 @@ internal sealed class ConfigurationClient(IPbftClient client, Func<ClusterConfig
         static Instant TimeOf(MemberRecord record) => new(record.Time!.Value);
     }
 
-    /// <summary>
-    /// Asks the cluster to advance to its next checkpoint, and returns the sequence number of this request.
-    /// </summary>
+    /// <summary>Asks the cluster to advance to its next checkpoint, and returns the sequence number of this request.</summary>
     public async Task<SequenceNumber> RequestCheckpointAsync(string member, CancellationToken cancellationToken) =>
         (await _service.SubmitAsync([new RequestCheckpoint(member).Encode()], cancellationToken)).Sequence;
 

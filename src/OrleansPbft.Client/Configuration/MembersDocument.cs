@@ -26,9 +26,7 @@ internal sealed record MembersDocument(
     /// <summary>The name of the member whose silo answers; null if a client made the document.</summary>
     public string? Self { get; init; }
 
-    /// <summary>
-    /// Why the answering silo runs no replica, and what to do about it. Null if the silo runs a replica.
-    /// </summary>
+    /// <summary>Why the answering silo runs no replica, and what to do about it. Null if the silo runs a replica.</summary>
     public string? Inactive { get; init; }
 
     public static MembersDocument Of(

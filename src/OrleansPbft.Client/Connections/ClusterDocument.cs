@@ -1,8 +1,6 @@
 namespace OrleansPbft;
 
-/// <summary>
-/// The JSON of <c>GET /v1/cluster</c>. <see cref="ClusterInfo"/> is the validated form of the same data.
-/// </summary>
+/// <summary>The JSON of <c>GET /v1/cluster</c>. <see cref="ClusterInfo"/> is the validated form of the same data.</summary>
 /// <param name="ClusterId">The cluster's id in 32 hexadecimal digits. It is computed from the keys and the parameters.</param>
 /// <param name="N">The number of replicas.</param>
 /// <param name="F">The number of faulty replicas that the cluster tolerates.</param>

@@ -44,9 +44,7 @@ internal sealed class EpochFollower : IAsyncDisposable
     /// <summary>The client key in the TLS certificate; null outside a federation.</summary>
     public PublicKey? ProvenKey { get; init; }
 
-    /// <summary>
-    /// Called after <see cref="FollowAsync"/> has verified and entered a newer epoch. The callback must not throw.
-    /// </summary>
+    /// <summary>Called after <see cref="FollowAsync"/> has verified and entered a newer epoch. The callback must not throw.</summary>
     public Action<ClusterInfo>? OnFollowed { get; init; }
 
     /// <summary>Creates a client. Disposing of it leaves this connection open, and the key usable.</summary>
@@ -102,9 +100,7 @@ internal sealed class EpochFollower : IAsyncDisposable
         }
     }
 
-    /// <summary>
-    /// Switches to an epoch that the caller has verified, if that epoch is newer than the current epoch.
-    /// </summary>
+    /// <summary>Switches to an epoch that the caller has verified, if that epoch is newer than the current epoch.</summary>
     public void Enter(ClusterInfo cluster)
     {
         lock (_gate)

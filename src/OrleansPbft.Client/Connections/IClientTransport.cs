@@ -56,22 +56,16 @@ internal enum TransportState
 /// </summary>
 internal interface IEnvelopeReceiver
 {
-    /// <summary>
-    /// True if the receiver is waiting for replies. The transport keeps reconnecting while any receiver is waiting.
-    /// </summary>
+    /// <summary>True if the receiver is waiting for replies. The transport keeps reconnecting while any receiver is waiting.</summary>
     bool IsWaiting { get; }
 
     /// <summary>An envelope arrived. Nobody has verified it, and its bytes are reused after this call.</summary>
     void OnEnvelope(ReadOnlyMemory<byte> envelope);
 
-    /// <summary>
-    /// A connection to these replicas was established. Requests that were sent earlier may have been lost.
-    /// </summary>
+    /// <summary>A connection to these replicas was established. Requests that were sent earlier may have been lost.</summary>
     void OnConnected(ReplicaSet replicas);
 
-    /// <summary>
-    /// The connection to some replicas is lost, or cannot be made. Other replicas have connections of their own.
-    /// </summary>
+    /// <summary>The connection to some replicas is lost, or cannot be made. Other replicas have connections of their own.</summary>
     /// <param name="replicas">The replicas that cannot be reached until <see cref="OnConnected"/> names them.</param>
     void OnLost(ReplicaSet replicas)
     {

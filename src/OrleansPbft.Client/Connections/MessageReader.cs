@@ -1,8 +1,6 @@
 namespace OrleansPbft.Client;
 
-/// <summary>
-/// Reads whole binary WebSocket messages into one buffer, which grows up to a limit. Not thread-safe.
-/// </summary>
+/// <summary>Reads whole binary WebSocket messages into one buffer, which grows up to a limit. Not thread-safe.</summary>
 /// <param name="maxMessageBytes">The size limit. A longer message is refused before it is read to its end.</param>
 /// <param name="onGrown">An optional callback that receives the new size in bytes when the buffer has grown.</param>
 /// <param name="onReceived">An optional callback for each part of a message that has arrived.</param>

@@ -20,9 +20,7 @@ internal sealed class PinnedTls(PublicKey? pin, string holder, X509Certificate2?
     private volatile string? _problem;
     private volatile bool _hasSeenCertificate;
 
-    /// <summary>
-    /// Why the server's certificate was rejected in the last handshake. Null if no certificate was rejected.
-    /// </summary>
+    /// <summary>Why the server's certificate was rejected in the last handshake. Null if no certificate was rejected.</summary>
     public string? Problem => _problem;
 
     /// <summary>Opens the stream beneath TLS; null to dial the request's address.</summary>

@@ -199,9 +199,7 @@ internal static class SiloHttp
         }
     }
 
-    /// <summary>
-    /// Returns true if an <see cref="HttpClient"/> request failed to connect, or lost its connection.
-    /// </summary>
+    /// <summary>Returns true if an <see cref="HttpClient"/> request failed to connect, or lost its connection.</summary>
     /// <remarks>.NET 10 does not wrap the socket's error if the connection is reset just after it was made.</remarks>
     public static bool IsConnectionFailure(Exception failure) => failure is HttpRequestException or SocketException;
 

@@ -64,9 +64,7 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
         _reached = cluster.Size.All;
     }
 
-    /// <summary>
-    /// Creates a transport to one replica of a federation, over TLS that accepts only that replica's key.
-    /// </summary>
+    /// <summary>Creates a transport to one replica of a federation, over TLS that accepts only that replica's key.</summary>
     /// <param name="certificate">
     /// The client's TLS certificate, which tells the replica whose replies to send over this connection. The caller
     /// disposes of the certificate.
@@ -96,9 +94,7 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
         _time = time;
     }
 
-    /// <summary>
-    /// Fetches and verifies newer epochs when this client's epoch seems outdated. Null disables that.
-    /// </summary>
+    /// <summary>Fetches and verifies newer epochs when this client's epoch seems outdated. Null disables that.</summary>
     public EpochFollower? Follower { get; init; }
 
     public TransportState State => _state;
@@ -121,9 +117,7 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
         return pump is not null && pump.TryAdd(to, envelope, LinkNotice.OfTrace(trace));
     }
 
-    /// <summary>
-    /// Returns the send queue of the open connection. Without a connection, starts to connect and returns null.
-    /// </summary>
+    /// <summary>Returns the send queue of the open connection. Without a connection, starts to connect and returns null.</summary>
     internal FramePump? Connect()
     {
         lock (_gate)

@@ -38,9 +38,7 @@ public sealed record WebSocketTransportOptions
     /// </value>
     public TimeSpan MaxSilence { get; set; } = TimeLimits.Silence;
 
-    /// <summary>
-    /// The size limit of the send queue, in bytes. Further requests are dropped, and retransmitted later.
-    /// </summary>
+    /// <summary>The size limit of the send queue, in bytes. Further requests are dropped, and retransmitted later.</summary>
     /// <value>16 MiB by default.</value>
     public int MaxOutgoingBytes { get; set; } = 16 << 20;
 

@@ -2,9 +2,7 @@ using System.Buffers.Binary;
 
 namespace OrleansPbft.Client;
 
-/// <summary>
-/// One stream of FLOE (c2sp.org/FLOE): numbered segments with a marked end, under AES-256-GCM. Not thread-safe.
-/// </summary>
+/// <summary>One stream of FLOE (c2sp.org/FLOE): numbered segments with a marked end, under AES-256-GCM. Not thread-safe.</summary>
 /// <remarks>
 /// A nonce is a keyed hash of its segment, and not random. So a resumed upload repeats the same ciphertext, and changed
 /// bytes get another nonce. No file has the 2^20 segments after which FLOE changes its key.

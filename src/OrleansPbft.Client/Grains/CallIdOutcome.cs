@@ -53,9 +53,7 @@ public sealed record CallIdOutcome
 [JsonConverter(typeof(JsonStringEnumConverter<CallIdStatus>))]
 public enum CallIdStatus
 {
-    /// <summary>
-    /// The id has no record. That proves nothing: the call may still run, or its record may have expired.
-    /// </summary>
+    /// <summary>The id has no record. That proves nothing: the call may still run, or its record may have expired.</summary>
     NotRecorded,
 
     /// <summary>The call has run once, and has returned.</summary>

@@ -81,9 +81,7 @@ public readonly record struct EventPosition : IComparable<EventPosition>
     public override string ToString() =>
         string.Create(CultureInfo.InvariantCulture, $"{Sequence.Value}.{Operation}.{Index}");
 
-    /// <summary>
-    /// Formats the position with leading zeros, so that the texts sort in the same order as the positions.
-    /// </summary>
+    /// <summary>Formats the position with leading zeros, so that the texts sort in the same order as the positions.</summary>
     internal string ToSortable() =>
         string.Create(CultureInfo.InvariantCulture, $"{Sequence.Value:D19}.{Operation:D10}.{Index:D10}");
 

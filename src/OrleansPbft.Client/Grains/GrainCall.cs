@@ -242,9 +242,7 @@ internal sealed record GrainCall(
     public static GrainCall DecideWork(object decision, byte[] signature) =>
         With(nameof(DecideWork), decision, signature);
 
-    /// <summary>
-    /// Asks for the page of <see cref="ClientInfo"/>s that follows a client id. An empty page ends the list.
-    /// </summary>
+    /// <summary>Asks for the page of <see cref="ClientInfo"/>s that follows a client id. An empty page ends the list.</summary>
     public static GrainCall ListClients(string after) => With(nameof(ListClients), after);
 
     /// <summary>Gives a client a name, or replaces its roles.</summary>

@@ -86,9 +86,7 @@ internal sealed class GrainClient(IPbftClient client)
         return HistoryJson.Decode((await AskAsync(read, isReadOnly: true, cancellationToken)).Json.Span);
     }
 
-    /// <summary>
-    /// Splits the reason for a refusal into the message and the JSON of the exception's details, if any.
-    /// </summary>
+    /// <summary>Splits the reason for a refusal into the message and the JSON of the exception's details, if any.</summary>
     public static (string Message, string? Details) SplitDetails(string reason) =>
         reason.Split(DetailsSeparator, 2) is [var message, var details] ? (message, details) : (reason, null);
 
@@ -147,9 +145,7 @@ internal sealed class GrainClient(IPbftClient client)
         }
     }
 
-    /// <summary>
-    /// Sends a built-in read-only call, such as <see cref="GrainCall.ListKeys"/>, and deserializes the result.
-    /// </summary>
+    /// <summary>Sends a built-in read-only call, such as <see cref="GrainCall.ListKeys"/>, and deserializes the result.</summary>
     public async Task<T> ReadAsync<T>(GrainCall call, CancellationToken cancellationToken) =>
         ServiceJson.DecodeAnswer<T>((await AskAsync(call, isReadOnly: true, cancellationToken)).Json.Span);
 
@@ -168,9 +164,7 @@ internal sealed class GrainClient(IPbftClient client)
         return all;
     }
 
-    /// <summary>
-    /// Streams pages of events until cancelled. At least f + 1 replicas agree on each page. A page may be empty.
-    /// </summary>
+    /// <summary>Streams pages of events until cancelled. At least f + 1 replicas agree on each page. A page may be empty.</summary>
     /// <exception cref="PbftEventsExpiredException">The position is too old, or the log never contained it.</exception>
     public async IAsyncEnumerable<EventPage> WatchAsync(
         string log,

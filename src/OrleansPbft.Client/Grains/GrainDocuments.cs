@@ -44,9 +44,7 @@ public sealed record ClientInfo
     /// <summary>The client's roles, in ordinal order.</summary>
     public IReadOnlyList<string> Roles { get; internal init; }
 
-    /// <summary>
-    /// The users on whose behalf the client may call grains. Null if the client may call only for itself.
-    /// </summary>
+    /// <summary>The users on whose behalf the client may call grains. Null if the client may call only for itself.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull), JsonInclude]
     public UserGrant? Users { get; internal init; }
 
@@ -140,9 +138,7 @@ internal interface IBacklogSource
     /// <summary>The call ids that wait for their expiry. Thread-safe.</summary>
     CallIdUsage CallIds { get; }
 
-    /// <summary>
-    /// The number of unanswered requests by member name, without the members that have none. Thread-safe.
-    /// </summary>
+    /// <summary>The number of unanswered requests by member name, without the members that have none. Thread-safe.</summary>
     IReadOnlyDictionary<string, int> Waiting { get; }
 }
 
@@ -328,9 +324,7 @@ internal sealed record GrainCallTrace(string Grain, string Key, string Method, i
     public override string ToString() => $"{Grain}/{Key}.{Method}";
 }
 
-/// <summary>
-/// A service that records its grain calls, so that a trace can show them under the batch's execution span.
-/// </summary>
+/// <summary>A service that records its grain calls, so that a trace can show them under the batch's execution span.</summary>
 internal interface ICallRecorder
 {
     /// <summary>The first calls of a batch that was just executed, in the order in which they began.</summary>

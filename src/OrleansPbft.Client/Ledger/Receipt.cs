@@ -38,9 +38,7 @@ public sealed class Receipt
 
     internal LedgerLeaf Leaf { get; }
 
-    /// <summary>
-    /// The encoded call and result. Empty if they were erased, or if the requester could not read them.
-    /// </summary>
+    /// <summary>The encoded call and result. Empty if they were erased, or if the requester could not read them.</summary>
     internal ReadOnlyMemory<byte> Body { get; }
 
     internal Digest[] Path { get; }

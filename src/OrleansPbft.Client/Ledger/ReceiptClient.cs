@@ -83,9 +83,7 @@ public sealed class ReceiptClient : IPbftClient
         CancellationToken cancellationToken = default
     ) => TrackAsync(() => _client.SubmitAsync(operations, cancellationToken));
 
-    /// <summary>
-    /// Submits read-only operations as an ordered request, because only ordered operations have receipts.
-    /// </summary>
+    /// <summary>Submits read-only operations as an ordered request, because only ordered operations have receipts.</summary>
     /// <inheritdoc cref="SubmitAsync"/>
     public Task<BundleAnswer> QueryAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
@@ -114,9 +112,7 @@ public sealed class ReceiptClient : IPbftClient
 public static class ReceiptClientExtensions
 {
     /// <summary>Wraps a client for a call that needs a receipt.</summary>
-    /// <returns>
-    /// A client with the same key that remembers its last call, and that orders reads as well as writes.
-    /// </returns>
+    /// <returns>A client with the same key that remembers its last call, and that orders reads as well as writes.</returns>
     /// <exception cref="NotSupportedException">The cluster keeps no ledger. Nothing was sent.</exception>
     public static ReceiptClient WithReceipt(this IPbftClient client)
     {

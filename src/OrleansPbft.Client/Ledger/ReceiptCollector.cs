@@ -7,9 +7,7 @@ namespace OrleansPbft.Client;
 /// <remarks>No part of a replica's answer enters the receipt unverified. Thread-safe.</remarks>
 internal sealed class ReceiptCollector(PbftClient client, Func<ClientContext> current) : IAsyncDisposable
 {
-    /// <summary>
-    /// How many receipts are collected at a time. More would not help, because replicas limit a client's reads.
-    /// </summary>
+    /// <summary>How many receipts are collected at a time. More would not help, because replicas limit a client's reads.</summary>
     private const int MaxConcurrent = 16;
 
     // The next two fields are never disposed of, because cancelled callers may still use them. They hold no OS handles.
@@ -82,9 +80,7 @@ internal sealed class ReceiptCollector(PbftClient client, Func<ClientContext> cu
         }
     }
 
-    /// <summary>
-    /// Polls the replicas until a receipt is complete. Returns null if they refuse, or if their epoch has ended.
-    /// </summary>
+    /// <summary>Polls the replicas until a receipt is complete. Returns null if they refuse, or if their epoch has ended.</summary>
     private async Task<Receipt?> PollAsync(
         ClientContext context,
         LedgerCommand[] commands,

@@ -115,9 +115,7 @@ internal sealed class ReplicaPoll : IReplyHandler, IDisposable
 
     public void Dispose() => _context.Mailbox.Remove(this);
 
-    /// <summary>
-    /// Returns the results of a replica's first fully successful reply, and an empty array for any other reply.
-    /// </summary>
+    /// <summary>Returns the results of a replica's first fully successful reply, and an empty array for any other reply.</summary>
     private ImmutableArray<OperationResult> Accept(ReadReply reply)
     {
         if (reply.Status != ReadStatus.Answered || _answered.Contains(reply.Sender))

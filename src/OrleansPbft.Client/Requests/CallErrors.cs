@@ -7,9 +7,7 @@ internal sealed class CallErrors(Func<ClientContext> context)
     public const string DownOrCutOff =
         "This machine cannot tell whether they are down, or only out of its reach (see 'pbft docs health down-or-out-of-reach').";
 
-    /// <summary>
-    /// The last exception that occurred while handling a message. A time-out reports it as the inner exception.
-    /// </summary>
+    /// <summary>The last exception that occurred while handling a message. A time-out reports it as the inner exception.</summary>
     public (Exception? Failure, Instant At) LastFailure { get; set; }
 
     /// <summary>Names the replicas without a connection, in sentences to append; empty if there are none.</summary>
@@ -66,9 +64,7 @@ internal sealed class CallErrors(Func<ClientContext> context)
                 + $"and more of them differ than the {context().Cluster.MaxFaulty} that may be faulty."
         );
 
-    /// <summary>
-    /// Creates the exception for a reply on which f + 1 replicas agree, but which has no results for the request.
-    /// </summary>
+    /// <summary>Creates the exception for a reply on which f + 1 replicas agree, but which has no results for the request.</summary>
     public PbftException Refused(AcceptedReply accepted, bool isOfAnotherRequest) =>
         accepted.Reply.Status switch
         {

@@ -34,9 +34,7 @@ internal sealed class CallQueue<TCall>(
 
     public int Count => _calls.Count;
 
-    /// <summary>
-    /// True if the queued calls fill more than half of a request, so that waiting for more calls gains little.
-    /// </summary>
+    /// <summary>True if the queued calls fill more than half of a request, so that waiting for more calls gains little.</summary>
     public bool IsNearlyFull => 2 * Count > _maxShared;
 
     /// <summary>True if the queued calls fill a whole request.</summary>
@@ -184,9 +182,7 @@ internal sealed class CallQueue<TCall>(
             : int.MaxValue;
     }
 
-    /// <summary>
-    /// Adapts the number of calls in a request to what the replicas execute at once, and to what fits in a reply.
-    /// </summary>
+    /// <summary>Adapts the number of calls in a request to what the replicas execute at once, and to what fits in a reply.</summary>
     private void AdjustSize(int calls, BundleAnswer outcome)
     {
         var fitted = 0;
@@ -244,9 +240,7 @@ internal sealed class CallQueue<TCall>(
     /// </summary>
     private bool MayShare(QueuedCall call) => context().Options.SharesRequests && call.Operations.Length == 1;
 
-    /// <summary>
-    /// A request addresses only one service, because some services' calls need a trial before ordering.
-    /// </summary>
+    /// <summary>A request addresses only one service, because some services' calls need a trial before ordering.</summary>
     private bool MayJoin(QueuedCall call, QueuedCall first) =>
         MayShare(call)
         && ServiceAddress.Find(call.Operations[0].Span, context().Info.Services.Count)

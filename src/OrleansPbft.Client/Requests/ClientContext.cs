@@ -1,8 +1,6 @@
 namespace OrleansPbft.Client;
 
-/// <summary>
-/// The transport, signer, options and clock that the parts of a <see cref="PbftClient"/> share during one epoch.
-/// </summary>
+/// <summary>The transport, signer, options and clock that the parts of a <see cref="PbftClient"/> share during one epoch.</summary>
 internal sealed class ClientContext
 {
     private readonly ClientSigner _withoutMacs;
@@ -37,9 +35,7 @@ internal sealed class ClientContext
 
     public IClientTransport Transport { get; }
 
-    /// <summary>
-    /// Receives and verifies the replies. All clients with the same key and connection share the mailbox.
-    /// </summary>
+    /// <summary>Receives and verifies the replies. All clients with the same key and connection share the mailbox.</summary>
     public ClientMailbox Mailbox { get; }
 
     public ClientSigner Signer { get; }
@@ -54,9 +50,7 @@ internal sealed class ClientContext
     /// <inheritdoc cref="ClientClock.WallTime"/>
     public Instant WallTime => Clock.WallTime;
 
-    /// <summary>
-    /// The size of an encoded and authenticated request, with this many operations of this many bytes in all.
-    /// </summary>
+    /// <summary>The size of an encoded and authenticated request, with this many operations of this many bytes in all.</summary>
     public long RequestBytes(int operations, long operationBytes) =>
         MessageEncoding.RequestEnvelopeBytes(operations, operationBytes) + Signer.AuthenticatorBytes;
 

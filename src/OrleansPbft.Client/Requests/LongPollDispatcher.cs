@@ -14,9 +14,7 @@ internal sealed class LongPollDispatcher : IReplyHandler, IDisposable
 
     public LongPollDispatcher(ClientContext context) => (_context = context).Mailbox.Add(this);
 
-    /// <summary>
-    /// Always false, because a long poll normally goes unanswered for a long time, even on a healthy connection.
-    /// </summary>
+    /// <summary>Always false, because a long poll normally goes unanswered for a long time, even on a healthy connection.</summary>
     public bool IsWaiting => false;
 
     /// <summary>
@@ -35,9 +33,7 @@ internal sealed class LongPollDispatcher : IReplyHandler, IDisposable
         cancellationToken.ThrowIfCancellationRequested();
     }
 
-    /// <summary>
-    /// Switches to the replicas of a new epoch, and completes the polls that went to the old replicas.
-    /// </summary>
+    /// <summary>Switches to the replicas of a new epoch, and completes the polls that went to the old replicas.</summary>
     public void Enter(ClientContext context)
     {
         Dispose();

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Client;
 
-/// <summary>
-/// A call of the application that is waiting for its answer. The dispatcher's lock guards the fields.
-/// </summary>
+/// <summary>A call of the application that is waiting for its answer. The dispatcher's lock guards the fields.</summary>
 internal abstract class QueuedCall(ReadOnlyMemory<byte>[] operations, Instant submitted, TimeSpan timeout)
     : TaskCompletionSource<BundleAnswer?>(TaskCreationOptions.RunContinuationsAsynchronously)
 {
@@ -86,9 +84,7 @@ internal sealed class OpenRequest(ActiveSession session, long number, PendingCal
     /// <summary>The replicas to which the session last decided to send the request.</summary>
     public ReplicaSet To { get; set; }
 
-    /// <summary>
-    /// The calls, in the order of the request's operations. Some calls may have timed out or been cancelled.
-    /// </summary>
+    /// <summary>The calls, in the order of the request's operations. Some calls may have timed out or been cancelled.</summary>
     public PendingCall[] Calls { get; private set; } = calls;
 
     /// <summary>How many calls are still waiting for the answer. At 0, the request is never sent again.</summary>
@@ -109,9 +105,7 @@ internal sealed class OpenRequest(ActiveSession session, long number, PendingCal
     /// </summary>
     public ClientContext? SignedIn { get; set; }
 
-    /// <summary>
-    /// How many times the transport has accepted the request, including an attempt that is in progress.
-    /// </summary>
+    /// <summary>How many times the transport has accepted the request, including an attempt that is in progress.</summary>
     public int TimesSent { get; set; }
 
     /// <summary>True if the request may have left this client, and so may be executed.</summary>
@@ -138,9 +132,7 @@ internal sealed class OpenRequest(ActiveSession session, long number, PendingCal
     void IThreadPoolWorkItem.Execute() => Calls[0].Dispatcher.AuthenticateAndSend(this);
 }
 
-/// <summary>
-/// A call that is answered without ordering. The task's result is null if it must be ordered instead.
-/// </summary>
+/// <summary>A call that is answered without ordering. The task's result is null if it must be ordered instead.</summary>
 internal sealed class PendingQuery(
     ReadDispatcher dispatcher,
     ReadOnlyMemory<byte>[] operations,
@@ -162,9 +154,7 @@ internal sealed class OpenRead(long number, PendingQuery[] queries, QuorumRead m
 {
     public long Number => number;
 
-    /// <summary>
-    /// The queries, in the order of the READ's operations. Some queries may have timed out or been cancelled.
-    /// </summary>
+    /// <summary>The queries, in the order of the READ's operations. Some queries may have timed out or been cancelled.</summary>
     public PendingQuery[] Queries => queries;
 
     public ReadOnlyMemory<byte>[] Operations { get; } =

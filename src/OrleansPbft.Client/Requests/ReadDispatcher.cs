@@ -54,9 +54,7 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
 
     private PendingQuery[] Queries => [.. _queue.Calls, .. _reads.Values.SelectMany(static read => read.Queries)];
 
-    /// <summary>
-    /// Asks all replicas. The result is null if they do not agree in time, so that the operations must be ordered.
-    /// </summary>
+    /// <summary>Asks all replicas. The result is null if they do not agree in time, so that the operations must be ordered.</summary>
     /// <exception cref="PbftBusyException">Too many queries are under way.</exception>
     public Task<BundleAnswer?> TryReadAsync(
         ReadOnlyMemory<byte>[] operations,
@@ -100,9 +98,7 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
     public static long NewNumber() =>
         Math.Max(1, BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) & long.MaxValue);
 
-    /// <summary>
-    /// Switches to the replicas of a new epoch. Pending queries fall back to ordered requests to those replicas.
-    /// </summary>
+    /// <summary>Switches to the replicas of a new epoch. Pending queries fall back to ordered requests to those replicas.</summary>
     public void Enter(ClientContext context)
     {
         lock (_gate)
@@ -264,9 +260,7 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
         StartReads();
     }
 
-    /// <summary>
-    /// Carries out a decision of the read's state machine. Returns true if the read must be sent again.
-    /// </summary>
+    /// <summary>Carries out a decision of the read's state machine. Returns true if the read must be sent again.</summary>
     private bool Advance(OpenRead read, ReadAction step, Instant now)
     {
         if (step is not (ReadAction.Accept or ReadAction.Order))
@@ -336,9 +330,7 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
         }
     }
 
-    /// <summary>
-    /// Completes a pending query. With neither an outcome nor a failure, the query falls back to ordering.
-    /// </summary>
+    /// <summary>Completes a pending query. With neither an outcome nor a failure, the query falls back to ordering.</summary>
     private void End(PendingQuery query, BundleAnswer? outcome = null, Exception? failure = null)
     {
         if (failure is null ? query.TrySetResult(outcome) : query.TrySetException(failure))

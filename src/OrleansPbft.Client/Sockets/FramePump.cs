@@ -117,9 +117,7 @@ internal sealed class FramePump(int maxBytes, int messageBytes, Func<bool>? isMo
         ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
     }
 
-    /// <summary>
-    /// Sends WebSocket messages until <see cref="Close"/> or until the socket fails. A pump runs only once.
-    /// </summary>
+    /// <summary>Sends WebSocket messages until <see cref="Close"/> or until the socket fails. A pump runs only once.</summary>
     /// <param name="socket">An open socket that nobody else sends on.</param>
     /// <param name="sendTimeout">How long the other side may leave one message unread.</param>
     /// <param name="onSendTimeout">Called after that time-out. It should cancel the token.</param>

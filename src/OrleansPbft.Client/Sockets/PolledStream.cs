@@ -58,9 +58,7 @@ internal sealed class PolledStream : AsyncOnlyStream
         }
     }
 
-    /// <summary>
-    /// Creates a time budget for <see cref="ContinueOn"/>: a token bucket of microseconds, with a burst of 10 ms.
-    /// </summary>
+    /// <summary>Creates a time budget for <see cref="ContinueOn"/>: a token bucket of microseconds, with a burst of 10 ms.</summary>
     /// <param name="fraction">The fraction of the polling thread's time that the budget allows on average.</param>
     public static TokenBucket CreateShare(double fraction) => new(10_000, fraction * 1e6, Stopwatch.Frequency);
 
@@ -80,9 +78,7 @@ internal sealed class PolledStream : AsyncOnlyStream
         }
     }
 
-    /// <summary>
-    /// Runs the continuations of reads and writes on a poller's thread, until the result is disposed of.
-    /// </summary>
+    /// <summary>Runs the continuations of reads and writes on a poller's thread, until the result is disposed of.</summary>
     /// <param name="share">
     /// The time budget for those continuations. While the budget is exhausted, they run on the thread pool. So a busy
     /// connection uses other cores, and a hostile connection cannot monopolize the poller's thread.
@@ -128,9 +124,7 @@ internal sealed class PolledStream : AsyncOnlyStream
     public override Task WriteAsync(byte[] buffer, int offset, int count, CancellationToken cancellationToken) =>
         WriteAsync(buffer.AsMemory(offset, count), cancellationToken).AsTask();
 
-    /// <summary>
-    /// Resumes the reader or writer that awaits these events. Called on the thread of <paramref name="poller"/>.
-    /// </summary>
+    /// <summary>Resumes the reader or writer that awaits these events. Called on the thread of <paramref name="poller"/>.</summary>
     internal void OnReady(SocketPoller poller, SocketEvents events)
     {
         SocketEvents ready;

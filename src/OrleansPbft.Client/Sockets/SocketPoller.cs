@@ -142,9 +142,7 @@ internal sealed partial class SocketPoller : IDisposable
 
     private bool IsDisposed { get; set; } // guarded by _streams
 
-    /// <summary>
-    /// Registers a stream, without watching any events yet. Returns false if this poller is disposed of.
-    /// </summary>
+    /// <summary>Registers a stream, without watching any events yet. Returns false if this poller is disposed of.</summary>
     internal bool TryAdd(int descriptor, PolledStream stream)
     {
         lock (_streams)

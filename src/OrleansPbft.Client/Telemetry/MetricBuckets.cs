@@ -5,9 +5,7 @@ namespace OrleansPbft.Client;
 /// <summary>The bounds of the buckets that histograms suggest to exporters.</summary>
 internal static class MetricBuckets
 {
-    /// <summary>
-    /// Buckets for durations in seconds. They range from the time of one signature to the time of a view change.
-    /// </summary>
+    /// <summary>Buckets for durations in seconds. They range from the time of one signature to the time of a view change.</summary>
     public static readonly InstrumentAdvice<double> Seconds = new()
     {
         HistogramBucketBoundaries =

@@ -49,14 +49,10 @@ internal static class PbftTelemetry
     /// <summary>The outcome of a span or measurement.</summary>
     public const string Outcome = "pbft.outcome";
 
-    /// <summary>
-    /// The exception or error of a failed span. <c>Rejected</c> if a grain or service has refused the call.
-    /// </summary>
+    /// <summary>The exception or error of a failed span. <c>Rejected</c> if a grain or service has refused the call.</summary>
     public const string ErrorType = "error.type";
 
-    /// <summary>
-    /// The grain type and method of a call that failed as <c>NotAgreed</c> or <c>NotFinished</c>, without the key.
-    /// </summary>
+    /// <summary>The grain type and method of a call that failed as <c>NotAgreed</c> or <c>NotFinished</c>, without the key.</summary>
     public const string Call = "pbft.call";
 
     /// <summary>The primary of a new view.</summary>

@@ -9,9 +9,7 @@ internal static class SpanNames
     /// </summary>
     public const string Client = "client";
 
-    /// <summary>
-    /// The same for an unordered read. If the read falls back to ordering, it contains a <c>client</c> span.
-    /// </summary>
+    /// <summary>The same for an unordered read. If the read falls back to ordering, it contains a <c>client</c> span.</summary>
     public const string Read = "read";
 
     /// <summary>

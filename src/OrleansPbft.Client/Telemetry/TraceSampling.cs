@@ -65,9 +65,7 @@ internal static class TraceSampling
         return true;
     }
 
-    /// <summary>
-    /// Begins a trace that is always recorded: for errors, view changes, state transfers and recoveries.
-    /// </summary>
+    /// <summary>Begins a trace that is always recorded: for errors, view changes, state transfers and recoveries.</summary>
     internal static ActivityContext Always() => RootOf(ActivityTraceId.CreateRandom());
 
     /// <summary>
@@ -83,8 +81,6 @@ internal static class TraceSampling
         return (BitConverter.ToUInt64(bytes[8..]) >> 11) * (1.0 / (1UL << 53)) < ratio;
     }
 
-    /// <summary>
-    /// Creates a context with a trace id but no span id. A span with this parent is the recorded root of the trace.
-    /// </summary>
+    /// <summary>Creates a context with a trace id but no span id. A span with this parent is the recorded root of the trace.</summary>
     internal static ActivityContext RootOf(ActivityTraceId trace) => new(trace, default, ActivityTraceFlags.Recorded);
 }

@@ -56,9 +56,7 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
 
     public override bool HasOpenWork => Log.HighestOpen > Replica.LastExecuted;
 
-    /// <summary>
-    /// Handles a proposal, whether it comes from the primary, from a peer that forwards it, or from our own leader.
-    /// </summary>
+    /// <summary>Handles a proposal, whether it comes from the primary, from a peer that forwards it, or from our own leader.</summary>
     /// <remarks>
     /// A proposal that cannot be accepted now is buffered without a vote. The other replicas may still commit its
     /// batch, and this replica then needs the contents.
@@ -208,9 +206,7 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
         Log.LeaveView();
     }
 
-    /// <summary>
-    /// Activates a view. A slot for which the NEW-VIEW re-proposes a batch accepts no other batch in this view.
-    /// </summary>
+    /// <summary>Activates a view. A slot for which the NEW-VIEW re-proposes a batch accepts no other batch in this view.</summary>
     public void EnterView(NewView newView)
     {
         Invariant.RequireAtLeast(Log.LowWatermark, newView.Decision.Start.Sequence, "h has reached a view's start");
@@ -358,9 +354,7 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
         || slot.Committed?.Digest == proposal.Digest
         || SkewOf(proposal.Batch) <= Options.MaxTimestampSkew;
 
-    /// <summary>
-    /// Returns how far a batch's timestamp is from our clock, less the time that its endorsement may have taken.
-    /// </summary>
+    /// <summary>Returns how far a batch's timestamp is from our clock, less the time that its endorsement may have taken.</summary>
     /// <remarks>Without a limit on that time, a faulty primary could keep an endorsed batch for later.</remarks>
     private TimeSpan SkewOf(Batch batch)
     {
@@ -387,9 +381,7 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
         }
     }
 
-    /// <summary>
-    /// The pre-prepare phase: puts a proposal into the log and the journal. Every vote comes after this.
-    /// </summary>
+    /// <summary>The pre-prepare phase: puts a proposal into the log and the journal. Every vote comes after this.</summary>
     private void Accept(Slot slot, PrePrepare proposal)
     {
         Invariant.Require(IsActive && slot.Proposal is null, "a slot accepts one proposal in an active view");
@@ -548,9 +540,7 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
         return true;
     }
 
-    /// <summary>
-    /// Handles a primary that has signed two different digests for one slot. An accepted proposal stays accepted.
-    /// </summary>
+    /// <summary>Handles a primary that has signed two different digests for one slot. An accepted proposal stays accepted.</summary>
     private void OnEquivocation(Slot slot, Digest first, ReadOnlyMemory<byte> firstEnvelope, PrePrepare second)
     {
         Ignore(IgnoreReason.Contradiction, second.Sender);
@@ -581,12 +571,8 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
         Advance(slot);
     }
 
-    /// <summary>
-    /// Adds a proposal to the pre-prepared set that our own leader made just before this replica left its view.
-    /// </summary>
-    /// <remarks>
-    /// The proposal was our vote, and backups may have prepared it. So later VIEW-CHANGEs must report it.
-    /// </remarks>
+    /// <summary>Adds a proposal to the pre-prepared set that our own leader made just before this replica left its view.</summary>
+    /// <remarks>The proposal was our vote, and backups may have prepared it. So later VIEW-CHANGEs must report it.</remarks>
     private void NoteLateProposal(PrePrepare proposal)
     {
         if (Log.Admits(proposal.Sequence) != IgnoreReason.None)

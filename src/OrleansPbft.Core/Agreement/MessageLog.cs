@@ -12,9 +12,7 @@ internal sealed class MessageLog(ClusterSize cluster, int window)
     /// <summary>All slots, in no order. Unused slots are empty or null.</summary>
     public ReadOnlySpan<Slot?> AllSlots => _ring;
 
-    /// <summary>
-    /// The <em>low watermark</em>: the sequence number of the last stable checkpoint (the paper's h).
-    /// </summary>
+    /// <summary>The <em>low watermark</em>: the sequence number of the last stable checkpoint (the paper's h).</summary>
     public SequenceNumber LowWatermark { get; private set; }
 
     /// <summary>
@@ -56,9 +54,7 @@ internal sealed class MessageLog(ClusterSize cluster, int window)
         return slot;
     }
 
-    /// <summary>
-    /// Raises <see cref="HighestOpen"/> to a slot that has a proposal, or votes from at least f + 1 replicas.
-    /// </summary>
+    /// <summary>Raises <see cref="HighestOpen"/> to a slot that has a proposal, or votes from at least f + 1 replicas.</summary>
     public void MarkOpen(SequenceNumber sequence)
     {
         Invariant.RequireAtMost(sequence, LastKept, "only a slot of the log is open");

@@ -19,9 +19,7 @@ internal sealed class Slot(ClusterSize cluster)
     /// <summary>The proposal that was accepted in the current view. This replica votes for it.</summary>
     public PrePrepare? Proposal { get; private set; }
 
-    /// <summary>
-    /// A proposal of the current view that was not accepted: it is early, was refused, or contradicts another.
-    /// </summary>
+    /// <summary>A proposal of the current view that was not accepted: it is early, was refused, or contradicts another.</summary>
     public PrePrepare? Buffered { get; set; }
 
     /// <summary>The digest that the NEW-VIEW of the current view re-proposes here, if any.</summary>
@@ -96,9 +94,7 @@ internal sealed class Slot(ClusterSize cluster)
         _batches.Clear();
     }
 
-    /// <summary>
-    /// Forgets the messages of the view that ends. <see cref="LastPrepared"/> and <see cref="PrePrepared"/> stay.
-    /// </summary>
+    /// <summary>Forgets the messages of the view that ends. <see cref="LastPrepared"/> and <see cref="PrePrepared"/> stay.</summary>
     /// <remarks>
     /// The accepted batches stay too, because a later view may re-propose them. Once a batch has committed, no view can
     /// choose another batch, so the others are dropped.

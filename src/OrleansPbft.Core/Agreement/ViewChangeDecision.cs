@@ -1,8 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// What a set of VIEW-CHANGEs decides: where the new view starts, and which batches it proposes again.
-/// </summary>
+/// <summary>What a set of VIEW-CHANGEs decides: where the new view starts, and which batches it proposes again.</summary>
 /// <remarks>
 /// The new primary computes the decision for its NEW-VIEW, and every backup computes it again to check the primary
 /// (TOCS 2002, figure 4). The decision re-proposes every batch that may have committed after the starting checkpoint,
@@ -17,9 +15,7 @@ internal sealed record ViewChangeDecision(CheckpointId Start, ImmutableArray<Dig
     /// <summary>The last sequence number with a re-proposal, or the starting checkpoint if there is none.</summary>
     public SequenceNumber Last => Start.Sequence.Plus(Reproposals.Length);
 
-    /// <summary>
-    /// The digest at <paramref name="sequence"/>, which must be above the start and at most <see cref="Last"/>.
-    /// </summary>
+    /// <summary>The digest at <paramref name="sequence"/>, which must be above the start and at most <see cref="Last"/>.</summary>
     public Digest ReproposalAt(SequenceNumber sequence) =>
         Reproposals[(int)(sequence.Value - Start.Sequence.Value) - 1];
 

@@ -4,9 +4,7 @@ namespace OrleansPbft.Core;
 /// <param name="Holders">The replicas whose VIEW-CHANGE names the batch. At least one of them is correct.</param>
 internal readonly record struct MissingBatch(SequenceNumber Sequence, Digest Digest, ReplicaSet Holders);
 
-/// <summary>
-/// Moves <see cref="Agreement"/> from one view to the next, with VIEW-CHANGE and NEW-VIEW (TOCS 2002, section 4.5).
-/// </summary>
+/// <summary>Moves <see cref="Agreement"/> from one view to the next, with VIEW-CHANGE and NEW-VIEW (TOCS 2002, section 4.5).</summary>
 /// <remarks>
 /// The <see cref="Pacemaker"/> decides when a view ends. <see cref="ViewChangeDecision"/> decides which batches the new
 /// view re-proposes.
@@ -337,9 +335,7 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
             slot.ForgetPrepared();
     }
 
-    /// <summary>
-    /// Sends a peer the NEW-VIEW which proves that a batch in the peer's prepared set did not commit.
-    /// </summary>
+    /// <summary>Sends a peer the NEW-VIEW which proves that a batch in the peer's prepared set did not commit.</summary>
     /// <remarks>
     /// Replicas remember only the last few accepted digests of a slot. A peer that missed several views may report a
     /// prepared digest that all others have forgotten. The decision could then neither confirm that entry nor rule it

@@ -17,9 +17,7 @@ internal sealed class CheckpointLog(ProtocolOptions options)
             .Select(_ => new Checkpoint?[options.Cluster.Replicas]),
     ];
 
-    /// <summary>
-    /// Returns the latest CHECKPOINT of <paramref name="sender"/> for <paramref name="sequence"/>, or null.
-    /// </summary>
+    /// <summary>Returns the latest CHECKPOINT of <paramref name="sender"/> for <paramref name="sequence"/>, or null.</summary>
     public Checkpoint? Find(SequenceNumber sequence, ReplicaId sender) =>
         Row(sequence)[sender.Index] is { } checkpoint && checkpoint.Sequence == sequence ? checkpoint : null;
 
@@ -40,17 +38,13 @@ internal sealed class CheckpointLog(ProtocolOptions options)
             row[sender.Index] = null;
     }
 
-    /// <summary>
-    /// Returns the certificate at <paramref name="sequence"/>, or null if no quorum agrees on a digest there yet.
-    /// </summary>
+    /// <summary>Returns the certificate at <paramref name="sequence"/>, or null if no quorum agrees on a digest there yet.</summary>
     public CheckpointCertificate? FindCertificate(SequenceNumber sequence) =>
         ByDigest(sequence).FirstOrDefault(equal => equal.Count() >= options.Cluster.Quorum) is { } quorum
             ? new(new(sequence, quorum.Key), [.. quorum.Take(options.Cluster.Quorum)])
             : null;
 
-    /// <summary>
-    /// Returns true when so many replicas disagree at <paramref name="sequence"/> that there can be no certificate.
-    /// </summary>
+    /// <summary>Returns true when so many replicas disagree at <paramref name="sequence"/> that there can be no certificate.</summary>
     /// <remarks>
     /// That takes more than n - q senders outside the largest group, and n - q is at least f. If the correct replicas
     /// agree, at most f senders are outside their group, and so outside the largest. So f liars cannot feign a split.

@@ -254,9 +254,7 @@ internal sealed class Checkpointer(ReplicaContext context, StateStore store) : R
         _snapshots.RemoveAll(snapshot => snapshot.Sequence < Stable.Sequence);
     }
 
-    /// <summary>
-    /// Skips ahead if the others have dropped the log that this replica waits for, and repeats our CHECKPOINTs.
-    /// </summary>
+    /// <summary>Skips ahead if the others have dropped the log that this replica waits for, and repeats our CHECKPOINTs.</summary>
     public void OnStalled()
     {
         if (!NeedsState)

@@ -6,9 +6,7 @@ namespace OrleansPbft.Core;
 /// </summary>
 internal static class AgreedTimeEncoding
 {
-    /// <summary>
-    /// Encodes the time. It is rounded down, so that replicas that are a few batches apart give equal replies.
-    /// </summary>
+    /// <summary>Encodes the time. It is rounded down, so that replicas that are a few batches apart give equal replies.</summary>
     public static byte[] Encode(Instant agreed, ProtocolOptions options)
     {
         var bytes = new byte[sizeof(long)];

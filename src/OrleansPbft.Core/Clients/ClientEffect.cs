@@ -5,9 +5,7 @@ internal enum ClientEffectKind : byte
 {
     None = 0,
 
-    /// <summary>
-    /// Send the signed request with <see cref="ClientEffect.Number"/> to <see cref="ClientEffect.To"/>.
-    /// </summary>
+    /// <summary>Send the signed request with <see cref="ClientEffect.Number"/> to <see cref="ClientEffect.To"/>.</summary>
     Send,
 
     /// <summary>

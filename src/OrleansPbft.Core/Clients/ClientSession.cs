@@ -91,9 +91,7 @@ internal sealed class ClientSession
     /// </summary>
     public void Lose() => IsLost = true;
 
-    /// <summary>
-    /// Returns true when the primary, or f + 1 replicas, last answered that they are too busy to admit the request.
-    /// </summary>
+    /// <summary>Returns true when the primary, or f + 1 replicas, last answered that they are too busy to admit the request.</summary>
     public bool IsRefusedBusy(long number) =>
         _inFlight.TryGetValue(number, out var request)
         && (request.Busy.Contains(PrimaryOf(request)) || request.Busy.Count >= _options.Cluster.WeakQuorum);
@@ -123,9 +121,7 @@ internal sealed class ClientSession
         );
     }
 
-    /// <summary>
-    /// Handles an authenticated reply. Equal replies from f + 1 distinct replicas complete the request.
-    /// </summary>
+    /// <summary>Handles an authenticated reply. Equal replies from f + 1 distinct replicas complete the request.</summary>
     public void OnReply(Instant now, Reply reply, ICollection<ClientEffect> effects)
     {
         var cluster = _options.Cluster;
@@ -282,9 +278,7 @@ internal sealed class ClientSession
         request.RetryPrimaryAt = Instant.Never;
     }
 
-    /// <summary>
-    /// Sends a request to the new primary, when the replica that was asked says that it no longer leads.
-    /// </summary>
+    /// <summary>Sends a request to the new primary, when the replica that was asked says that it no longer leads.</summary>
     /// <remarks>
     /// A single reply is enough for this redirect. If its sender lies, the request still goes to all replicas when its
     /// time-out expires.
@@ -432,9 +426,7 @@ internal sealed record ClientSessionOptions
 {
     public required ClusterSize Cluster { get; init; }
 
-    /// <summary>
-    /// How many requests may be in flight; the cluster's <see cref="ProtocolOptions.SessionWindow"/>.
-    /// </summary>
+    /// <summary>How many requests may be in flight; the cluster's <see cref="ProtocolOptions.SessionWindow"/>.</summary>
     public int Window { get; init; } = 64;
 
     /// <summary>
@@ -449,9 +441,7 @@ internal sealed record ClientSessionOptions
     /// </value>
     public TimeSpan RetransmitAfter { get; init; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>
-    /// The longest wait between two retransmissions. The wait doubles each time until it reaches this limit.
-    /// </summary>
+    /// <summary>The longest wait between two retransmissions. The wait doubles each time until it reaches this limit.</summary>
     /// <value>8 s by default.</value>
     public TimeSpan MaxRetransmitAfter { get; init; } = TimeSpan.FromSeconds(8);
 }

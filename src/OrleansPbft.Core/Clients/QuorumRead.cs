@@ -12,9 +12,7 @@ internal enum ReadAction
     /// <summary>Take <see cref="QuorumRead.Accepted"/> as the answer.</summary>
     Accept,
 
-    /// <summary>
-    /// Send the operations as an ordered request, because the read has not found an acceptable answer.
-    /// </summary>
+    /// <summary>Send the operations as an ordered request, because the read has not found an acceptable answer.</summary>
     Order,
 }
 
@@ -193,9 +191,7 @@ internal sealed class QuorumRead(
         return null;
     }
 
-    /// <summary>
-    /// Returns the bound: the lowest number such that a quorum reported a <c>Prepared</c> at or below it.
-    /// </summary>
+    /// <summary>Returns the bound: the lowest number such that a quorum reported a <c>Prepared</c> at or below it.</summary>
     private long QuorumPrepared()
     {
         Invariant.RequireAtLeast(_answered.Count, _cluster.Quorum, "P is taken from q answers");

@@ -30,15 +30,11 @@ internal sealed class SessionIdSource(TimeSpan maxLifetime)
     public SessionId Next(Instant wallTime, int random) =>
         SessionId.Create(wallTime.Plus(_correction + Lifetime), random);
 
-    /// <summary>
-    /// Returns true when new requests should use a new session, so that they have time to be executed.
-    /// </summary>
+    /// <summary>Returns true when new requests should use a new session, so that they have time to be executed.</summary>
     public bool IsAboutToExpire(SessionId session, Instant wallTime) =>
         wallTime.Plus(_correction + (Lifetime / 4)) >= session.Expiry;
 
-    /// <summary>
-    /// Updates the correction from a reply on which f + 1 replicas agree, if the reply contains the agreed time.
-    /// </summary>
+    /// <summary>Updates the correction from a reply on which f + 1 replicas agree, if the reply contains the agreed time.</summary>
     public void Learn(Reply accepted, Instant wallTime)
     {
         if (AgreedTimeEncoding.Decode(accepted) is not { } agreed)

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// Verifies an envelope that is nested in another message. Returns true if the envelope is authentic.
-/// </summary>
+/// <summary>Verifies an envelope that is nested in another message. Returns true if the envelope is authentic.</summary>
 internal delegate bool FrameVerifier(in EnvelopeFrame frame);
 
 /// <summary>
@@ -35,17 +33,13 @@ internal static class CertificateEncoding
         sizeof(uint)
         + (cluster.Quorum * (sizeof(uint) + EnvelopeEncoding.SignedBytes(MessageKind.Checkpoint) + CheckpointBytes));
 
-    /// <summary>
-    /// The largest VIEW-CHANGE body: a certificate, and prepared and pre-prepared entries for a whole log window.
-    /// </summary>
+    /// <summary>The largest VIEW-CHANGE body: a certificate, and prepared and pre-prepared entries for a whole log window.</summary>
     public static int MaxViewChangeBytes(ClusterSize cluster, int logWindow) =>
         ViewChangeFixedBytes
         + MaxCertificateBytes(cluster)
         + ((1 + ViewChange.MaxPrePrepared) * logWindow * EntryBytes);
 
-    /// <summary>
-    /// The largest NEW-VIEW body: a VIEW-CHANGE of each replica, and the re-proposals of a whole log window.
-    /// </summary>
+    /// <summary>The largest NEW-VIEW body: a VIEW-CHANGE of each replica, and the re-proposals of a whole log window.</summary>
     public static int MaxNewViewBytes(ClusterSize cluster, int logWindow) =>
         NewViewFixedBytes
         + (logWindow * Digest.Bytes)

@@ -33,9 +33,7 @@ internal static class EnvelopeEncoding
     /// <summary>Bytes of a MAC: the first half of an HMAC-SHA256.</summary>
     public const int MacBytes = 16;
 
-    /// <summary>
-    /// Bytes of a MAC's tag with its type: the sender's generation ‖ the receiver's generation ‖ MAC.
-    /// </summary>
+    /// <summary>Bytes of a MAC's tag with its type: the sender's generation ‖ the receiver's generation ‖ MAC.</summary>
     public const int MacTagBytes = sizeof(byte) + (2 * sizeof(long)) + MacBytes;
 
     /// <summary>
@@ -66,9 +64,7 @@ internal static class EnvelopeEncoding
     /// <summary>Returns true for the kinds that clients send. Replicas never authenticate these.</summary>
     public static bool IsOfClients(MessageKind kind) => kind is MessageKind.Request or MessageKind.Read;
 
-    /// <summary>
-    /// Returns true for replies to clients. A replica may cover many replies with one batch signature.
-    /// </summary>
+    /// <summary>Returns true for replies to clients. A replica may cover many replies with one batch signature.</summary>
     public static bool IsAuthenticatedTogether(MessageKind kind) => kind is MessageKind.Reply or MessageKind.ReadReply;
 
     /// <summary>
@@ -78,9 +74,7 @@ internal static class EnvelopeEncoding
     public static bool IsMaced(MessageKind kind) =>
         kind is MessageKind.Pack or MessageKind.Batch or MessageKind.Draft or MessageKind.Outcomes || IsPacked(kind);
 
-    /// <summary>
-    /// Returns true for a client's request. Nothing in <paramref name="envelope"/> need be authenticated yet.
-    /// </summary>
+    /// <summary>Returns true for a client's request. Nothing in <paramref name="envelope"/> need be authenticated yet.</summary>
     public static bool IsRequest(ReadOnlySpan<byte> envelope) => KindOf(envelope) == MessageKind.Request;
 
     /// <summary>Reads, unverified, an ENDORSEMENT. Returns null for any other envelope.</summary>
@@ -132,9 +126,7 @@ internal static class EnvelopeEncoding
             ? new ReplicaId(index)
             : null;
 
-    /// <summary>
-    /// Returns true if the envelope's header has the id of this epoch. The envelope need not be authenticated yet.
-    /// </summary>
+    /// <summary>Returns true if the envelope's header has the id of this epoch. The envelope need not be authenticated yet.</summary>
     public static bool IsOf(ReadOnlySpan<byte> envelope, ClusterId epoch) =>
         envelope.Length >= 2 + ClusterId.Bytes
         && System.Buffers.Binary.BinaryPrimitives.ReadUInt128BigEndian(envelope[2..]) == epoch.Value;
@@ -185,9 +177,7 @@ internal static class EnvelopeEncoding
                 or MessageKind.FetchChunks
                 or MessageKind.Chunks;
 
-    /// <summary>
-    /// How many bytes a client's tag grows when it has a MAC for each of n replicas beside the signature.
-    /// </summary>
+    /// <summary>How many bytes a client's tag grows when it has a MAC for each of n replicas beside the signature.</summary>
     public static int AuthenticatorBytes(int replicas) => sizeof(long) + sizeof(byte) + (replicas * MacBytes);
 
     /// <summary>Bytes of an envelope with a plain signature, without its body and payload.</summary>
@@ -224,9 +214,7 @@ internal static class EnvelopeEncoding
         writer.WriteLength(bodyBytes);
     }
 
-    /// <summary>
-    /// How many hashes lead from the leaf at <paramref name="index"/> of <paramref name="count"/> to the root.
-    /// </summary>
+    /// <summary>How many hashes lead from the leaf at <paramref name="index"/> of <paramref name="count"/> to the root.</summary>
     /// <remarks>
     /// A node without a right neighbour moves up as it is, so its level adds no hash (docs/reference/wire-format.md).
     /// </remarks>

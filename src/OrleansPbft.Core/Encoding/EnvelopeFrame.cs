@@ -1,8 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// An envelope split into its parts, which are slices of the received bytes. Nothing in it is authenticated yet.
-/// </summary>
+/// <summary>An envelope split into its parts, which are slices of the received bytes. Nothing in it is authenticated yet.</summary>
 /// <remarks>
 /// The signed part is contiguous, so it is verified as received. Leaving out the cluster's id would save 16 bytes, but
 /// operators would then see <c>BadSignature</c> instead of <c>WrongCluster</c>.
@@ -11,9 +9,7 @@ internal readonly struct EnvelopeFrame
 {
     public ReadOnlyMemory<byte> Envelope { get; private init; }
 
-    /// <summary>
-    /// The envelope, or nothing if it is not signed. A journal stores its replica's own messages unsigned.
-    /// </summary>
+    /// <summary>The envelope, or nothing if it is not signed. A journal stores its replica's own messages unsigned.</summary>
     public ReadOnlyMemory<byte> SignedEnvelope => TagType == TagType.None ? default : Envelope;
 
     /// <summary>The message kind that the envelope claims.</summary>
@@ -25,9 +21,7 @@ internal readonly struct EnvelopeFrame
     /// <summary>The replica that the envelope claims as its sender. Meaningless if the sender is a client.</summary>
     public ReplicaId Replica { get; private init; }
 
-    /// <summary>
-    /// The public key of the client that the envelope claims as its sender. Empty if the sender is a replica.
-    /// </summary>
+    /// <summary>The public key of the client that the envelope claims as its sender. Empty if the sender is a replica.</summary>
     public ReadOnlyMemory<byte> ClientKey { get; private init; }
 
     /// <summary>True if the envelope claims to come from a client.</summary>

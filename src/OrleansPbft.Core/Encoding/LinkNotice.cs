@@ -61,9 +61,7 @@ internal static class LinkNotice
     public static byte[]? OfTrace(in ActivityContext trace) =>
         trace.ToTraceParent() is { } text ? [Trace, .. System.Text.Encoding.ASCII.GetBytes(text)] : null;
 
-    /// <summary>
-    /// Reads the next frame if it is the notice of a trace. Otherwise returns false and reads nothing.
-    /// </summary>
+    /// <summary>Reads the next frame if it is the notice of a trace. Otherwise returns false and reads nothing.</summary>
     public static bool TryReadTrace(ref WireReader reader, out ActivityContext trace)
     {
         trace = default;

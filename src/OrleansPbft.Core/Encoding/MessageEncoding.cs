@@ -200,9 +200,7 @@ internal static class MessageEncoding
         return ok && reader.Remaining == 0 ? RejectReason.None : RejectReason.Malformed;
     }
 
-    /// <summary>
-    /// Reads a REQUEST. The caller has verified the tag, and computed the client's id from the key in the envelope.
-    /// </summary>
+    /// <summary>Reads a REQUEST. The caller has verified the tag, and computed the client's id from the key in the envelope.</summary>
     public static RejectReason TryReadRequest(
         in EnvelopeFrame frame,
         WireLimits limits,
@@ -259,9 +257,7 @@ internal static class MessageEncoding
         writer.WriteBytes(reply.Results.Span);
     }
 
-    /// <summary>
-    /// Reads a READ. The caller has verified the tag, and computed the client's id from the key in the envelope.
-    /// </summary>
+    /// <summary>Reads a READ. The caller has verified the tag, and computed the client's id from the key in the envelope.</summary>
     public static RejectReason TryReadRead(
         in EnvelopeFrame frame,
         WireLimits limits,

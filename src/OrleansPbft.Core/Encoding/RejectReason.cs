@@ -39,9 +39,7 @@ internal enum RejectReason : byte
     /// <summary>The envelope has neither a signature nor a MAC.</summary>
     NoSignature,
 
-    /// <summary>
-    /// This kind of message may not have this type of tag, such as a batch signature on a VIEW-CHANGE.
-    /// </summary>
+    /// <summary>This kind of message may not have this type of tag, such as a batch signature on a VIEW-CHANGE.</summary>
     TagNotAllowed,
 
     /// <summary>The public key is not a point of the curve, or is not canonically encoded.</summary>
@@ -80,9 +78,7 @@ internal enum RejectReason : byte
     /// <summary>New session keys arrive faster than they are accepted.</summary>
     TooManySessionKeys,
 
-    /// <summary>
-    /// A replica passed on a message that only its author may send, such as a vote, a fetch or a session key.
-    /// </summary>
+    /// <summary>A replica passed on a message that only its author may send, such as a vote, a fetch or a session key.</summary>
     Repeated,
 
     /// <summary>The endorsements of a proposed batch do not prove its outcome.</summary>

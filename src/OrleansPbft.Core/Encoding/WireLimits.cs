@@ -1,8 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// The limits for everything on the wire. A decoder refuses whatever exceeds them before it allocates.
-/// </summary>
+/// <summary>The limits for everything on the wire. A decoder refuses whatever exceeds them before it allocates.</summary>
 internal sealed class WireLimits
 {
     /// <summary>

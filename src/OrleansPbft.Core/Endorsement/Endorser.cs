@@ -194,9 +194,7 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
         return true;
     }
 
-    /// <summary>
-    /// Asks one replica whose outcome differs from ours, only so that the operator can see the difference.
-    /// </summary>
+    /// <summary>Asks one replica whose outcome differs from ours, only so that the operator can see the difference.</summary>
     private void FetchOtherOutcome(EndorsedTrial own, BatchOutcome agreed)
     {
         var index = agreed.Outcomes.Length;

@@ -28,9 +28,7 @@ internal sealed class ServiceJobTracker(ReplicaContext context) : ReplicaCompone
         Raise(new ReplicaEvent.ServiceJobEnded(job, IsValid: !_isStale));
     }
 
-    /// <summary>
-    /// Invalidates the running job's result, because the state that the job reads is damaged or is being replaced.
-    /// </summary>
+    /// <summary>Invalidates the running job's result, because the state that the job reads is damaged or is being replaced.</summary>
     public void DiscardResult()
     {
         if (!_isStale)

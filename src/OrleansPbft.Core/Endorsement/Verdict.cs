@@ -42,9 +42,7 @@ internal sealed record Verdict(int Accepted, bool FailsNext, Endorsement[] Proof
         }
     }
 
-    /// <summary>
-    /// Returns true if endorsements that agree on the first <paramref name="accepted"/> calls fail the next call.
-    /// </summary>
+    /// <summary>Returns true if endorsements that agree on the first <paramref name="accepted"/> calls fail the next call.</summary>
     /// <remarks>
     /// A replica skips a call if earlier calls have used up its time or another limit, and correct replicas may differ
     /// in that. Such a skip says nothing about the call, so the call is deferred. A liar can claim a skip too. Therefore

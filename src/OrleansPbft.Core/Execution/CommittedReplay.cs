@@ -57,9 +57,7 @@ internal sealed class CommittedReplay
     /// <summary>The states that peers may ask for: the saved one, and the one at the stable checkpoint.</summary>
     public List<StateSnapshot> Snapshots { get; } = [];
 
-    /// <summary>
-    /// Takes the next journal record, and executes every batch that is now known to be committed and next in order.
-    /// </summary>
+    /// <summary>Takes the next journal record, and executes every batch that is now known to be committed and next in order.</summary>
     /// <exception cref="ArgumentException">
     /// The state at a stable checkpoint does not have the certified digest.
     /// </exception>

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// Executes committed batches in the order of their sequence numbers, each once, and replies to their clients.
-/// </summary>
+/// <summary>Executes committed batches in the order of their sequence numbers, each once, and replies to their clients.</summary>
 internal sealed class Executor(ReplicaContext context, ReplicatedState state, Prefetcher prefetcher)
     : ReplicaComponent(context)
 {
@@ -55,9 +53,7 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state, Pr
     }
 
     /// <inheritdoc cref="IReplicaState.FindReply"/>
-    /// <remarks>
-    /// Returns null while the state is lost, because an interrupted batch may have left the sessions inconsistent.
-    /// </remarks>
+    /// <remarks>Returns null while the state is lost, because an interrupted batch may have left the sessions inconsistent.</remarks>
     public Reply? FindReply(Request request)
     {
         try
@@ -112,9 +108,7 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state, Pr
         Raise(new ReplicaEvent.BatchExecuted(sequence, batch, state.Deferred));
     }
 
-    /// <summary>
-    /// Starts a background job for the checkpoint that is due, and collects the result of a finished job.
-    /// </summary>
+    /// <summary>Starts a background job for the checkpoint that is due, and collects the result of a finished job.</summary>
     /// <remarks>Execution continues meanwhile, but no further than the next checkpoint.</remarks>
     private void AdvanceCheckpoint()
     {

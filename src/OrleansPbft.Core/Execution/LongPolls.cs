@@ -60,8 +60,6 @@ internal sealed class LongPolls(int capacity)
     }
 }
 
-/// <summary>
-/// A read that waits for a change. It is answered with <paramref name="Results"/> when one of its topics changes.
-/// </summary>
+/// <summary>A read that waits for a change. It is answered with <paramref name="Results"/> when one of its topics changes.</summary>
 /// <param name="Read">The read's client and number. Its operation is dropped to save memory.</param>
 internal sealed record LongPoll(Read Read, string[] Topics, ReadOnlyMemory<byte> Results, Instant Expiry);

@@ -41,9 +41,7 @@ internal sealed class ReadHandler(
     /// </remarks>
     private bool CanAnswer => CanReply && !Replica.HasEnded && !state.IsLost;
 
-    /// <summary>
-    /// Handles a READ. The answer waits until this replica has executed every batch that is prepared now.
-    /// </summary>
+    /// <summary>Handles a READ. The answer waits until this replica has executed every batch that is prepared now.</summary>
     /// <remarks>
     /// Under load some batch is always prepared but not executed, and the client would reject an answer from the older
     /// state. All waiting reads share <see cref="ProtocolOptions.MaxPendingBytes"/>. A client gets Busy if its reads
@@ -116,9 +114,7 @@ internal sealed class ReadHandler(
             running.DelaysBatch = Replica.HasWaitingBatch;
     }
 
-    /// <summary>
-    /// Sends the results of the reads that have run the application's code. No batch was executed meanwhile.
-    /// </summary>
+    /// <summary>Sends the results of the reads that have run the application's code. No batch was executed meanwhile.</summary>
     /// <remarks>An abandoned read is not answered. Its client then submits the read as an ordered request.</remarks>
     /// <param name="isValid">False if the state that the job has read is wrong, or was replaced.</param>
     public void OnJobEnded(ReadJob job, bool isValid)

@@ -15,9 +15,7 @@ internal enum ChunkKind : byte
     /// <summary>The range index. <see cref="ChunkId.Number"/> is always 0.</summary>
     Index = 2,
 
-    /// <summary>
-    /// The rows of the <see cref="StateRange"/> at position <see cref="ChunkId.Number"/> of the range index.
-    /// </summary>
+    /// <summary>The rows of the <see cref="StateRange"/> at position <see cref="ChunkId.Number"/> of the range index.</summary>
     Range = 3,
 }
 

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// A FETCH-CHUNKS message: the sender is fetching the state at a checkpoint, and asks for some of its chunks.
-/// </summary>
+/// <summary>A FETCH-CHUNKS message: the sender is fetching the state at a checkpoint, and asks for some of its chunks.</summary>
 /// <param name="Ids">
 /// At most <see cref="MaxIds"/> distinct chunks. A message without ids is not answered. It only asks the receiver to
 /// keep that state available for longer.

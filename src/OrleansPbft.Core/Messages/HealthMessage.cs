@@ -19,9 +19,7 @@ internal sealed record HealthMessage(View View, SequenceNumber LastExecuted, Rep
 
     public ReplicaCondition Condition { get; init; }
 
-    /// <summary>
-    /// True if requests have waited at the sender for a long time, and the sender has executed nothing meanwhile.
-    /// </summary>
+    /// <summary>True if requests have waited at the sender for a long time, and the sender has executed nothing meanwhile.</summary>
     public bool IsStalled { get; init; }
 
     /// <summary>

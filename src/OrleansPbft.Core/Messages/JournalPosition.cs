@@ -1,8 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// A point in the history of a replica's journal. A <em>run</em> lasts from opening the journal to closing it.
-/// </summary>
+/// <summary>A point in the history of a replica's journal. A <em>run</em> lasts from opening the journal to closing it.</summary>
 /// <param name="Run">The run's fencing token, from 1.</param>
 /// <param name="Nonce">A random number for the run. A copy of the journal repeats the tokens, but not the nonces.</param>
 /// <param name="Records">How many records were durable.</param>

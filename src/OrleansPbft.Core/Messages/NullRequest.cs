@@ -1,8 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// ⟨NULL-REQUEST, n, i⟩: replica i asks that all slots up to n be decided, if necessary with empty batches.
-/// </summary>
+/// <summary>⟨NULL-REQUEST, n, i⟩: replica i asks that all slots up to n be decided, if necessary with empty batches.</summary>
 internal sealed record NullRequest(SequenceNumber Sequence, ReplicaId Sender) : IPeerMessage
 {
     public MessageKind Kind => MessageKind.NullRequest;

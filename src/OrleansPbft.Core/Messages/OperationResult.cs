@@ -11,9 +11,7 @@ public enum ExecutionStatus : byte
     /// <summary>The service threw. Nothing changed, and every replica returns the same error.</summary>
     Failed = 1,
 
-    /// <summary>
-    /// The service rejected the operation as malformed or not allowed. The data is a UTF-8 reason. Nothing changed.
-    /// </summary>
+    /// <summary>The service rejected the operation as malformed or not allowed. The data is a UTF-8 reason. Nothing changed.</summary>
     Rejected = 2,
 
     /// <summary>

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// A PRE-PREPARE message with its batch: the primary's proposal, which also counts as the primary's vote.
-/// </summary>
+/// <summary>A PRE-PREPARE message with its batch: the primary's proposal, which also counts as the primary's vote.</summary>
 /// <remarks>
 /// The signature covers the view, the sequence number and the batch's digest. The batch follows the signature, so the
 /// signature can be checked without the batch.
@@ -31,9 +29,7 @@ internal sealed class PrePrepare(
     /// </summary>
     public ReadOnlyMemory<byte> Envelope { get; } = envelope;
 
-    /// <summary>
-    /// True if the batch has a request that this replica could verify neither by its MAC nor by its signature.
-    /// </summary>
+    /// <summary>True if the batch has a request that this replica could verify neither by its MAC nor by its signature.</summary>
     /// <remarks>
     /// This replica then votes for the batch only after f + 1 peers have sent COMMIT. One of those peers is correct, so
     /// a quorum has accepted the batch, and correct replicas have verified its requests.

@@ -59,9 +59,7 @@ internal enum ReadStatus : byte
     /// <summary><see cref="ReadReply.Results"/> has one result for each operation.</summary>
     Answered = 1,
 
-    /// <summary>
-    /// The replica has too many reads to answer. <see cref="ReadReply.Results"/> holds the retry hint.
-    /// </summary>
+    /// <summary>The replica has too many reads to answer. <see cref="ReadReply.Results"/> holds the retry hint.</summary>
     Busy = 2,
 
     /// <summary>The answer to a probe (<see cref="Read.IsProbe"/>), which has only the sequence numbers.</summary>

@@ -21,9 +21,7 @@ internal enum ReplyStatus : byte
     /// </summary>
     SessionUnknown = 3,
 
-    /// <summary>
-    /// The number is below the session's window and its result is no longer kept. Nothing was executed now.
-    /// </summary>
+    /// <summary>The number is below the session's window and its result is no longer kept. Nothing was executed now.</summary>
     BelowWindow = 4,
 
     /// <summary>The number is beyond the session's window. Nothing was executed.</summary>
@@ -59,9 +57,7 @@ internal enum ReplyStatus : byte
     NotListed = 10,
 }
 
-/// <summary>
-/// A REPLY message: one replica's answer to a request. A client accepts an answer once f + 1 replicas return it.
-/// </summary>
+/// <summary>A REPLY message: one replica's answer to a request. A client accepts an answer once f + 1 replicas return it.</summary>
 /// <param name="View">The sender's last active view, which tells the client who the primary is.</param>
 /// <param name="Sequence">The sequence number at which the request was executed, or zero if it was not.</param>
 /// <param name="Results">

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// A STABLE-CHECKPOINT message: the certificate of the sender's stable checkpoint, for a peer that is behind.
-/// </summary>
+/// <summary>A STABLE-CHECKPOINT message: the certificate of the sender's stable checkpoint, for a peer that is behind.</summary>
 internal sealed record StableCheckpoint(CheckpointCertificate Certificate, ReplicaId Sender) : IPeerMessage
 {
     public MessageKind Kind => MessageKind.StableCheckpoint;

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// A STATUS message: the sender's view and progress. Peers answer by resending the messages that the sender lacks.
-/// </summary>
+/// <summary>A STATUS message: the sender's view and progress. Peers answer by resending the messages that the sender lacks.</summary>
 /// <param name="View">The view that the sender is in or is changing to.</param>
 /// <param name="IsActive">True if the sender has the NEW-VIEW of that view. Always true in view 0.</param>
 internal sealed record Status(

@@ -10,9 +10,7 @@ internal sealed record Suspect(View View, ReplicaId Sender) : IPeerMessage
     /// <summary>When the message was sent, by the sender's wall clock.</summary>
     public Instant At { get; init; }
 
-    /// <summary>
-    /// True if the sender permanently votes to end this view and all earlier views. Such a suspicion never expires.
-    /// </summary>
+    /// <summary>True if the sender permanently votes to end this view and all earlier views. Such a suspicion never expires.</summary>
     public bool IsFinal { get; init; }
 
     public MessageKind Kind => MessageKind.Suspect;

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// Which of the two votes a <see cref="Vote"/> is. The numbers are those of <see cref="MessageKind"/>.
-/// </summary>
+/// <summary>Which of the two votes a <see cref="Vote"/> is. The numbers are those of <see cref="MessageKind"/>.</summary>
 internal enum VotePhase : byte
 {
     /// <summary>

@@ -37,9 +37,7 @@ internal sealed class CongestionWindow(ProtocolOptions options)
     private (Instant ProposedAt, Instant ExecutedAt) _last;
     private TimeSpan _baseLatency = TimeSpan.MaxValue; // what a batch would take if it had no bytes
 
-    /// <summary>
-    /// How many bytes of request envelopes fill the next batch. It is 0 while nothing more may be proposed.
-    /// </summary>
+    /// <summary>How many bytes of request envelopes fill the next batch. It is 0 while nothing more may be proposed.</summary>
     public int Room => _bytesInFlight < _limit ? (int)Math.Min(_limit / BatchesPerLimit, options.MaxBatchBytes) : 0;
 
     /// <summary>

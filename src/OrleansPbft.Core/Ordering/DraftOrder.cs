@@ -1,8 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// Sorts the requests of a draft, so that a request on which the replicas disagree delays few other requests.
-/// </summary>
+/// <summary>Sorts the requests of a draft, so that a request on which the replicas disagree delays few other requests.</summary>
 /// <remarks>All requests after such a request are deferred, because each replica ran them on another state.</remarks>
 internal sealed class DraftOrder
 {

@@ -50,15 +50,11 @@ internal sealed class LeaderUpdater(ReplicaContext context, ReplicatedState stat
     private bool Leads =>
         IsPrimary && Replica.IsActive && !Replica.IsDiverged && _divergedIn != Replica.View && !Replica.HasEnded;
 
-    /// <summary>
-    /// Tells the leader to continue after what it proposed before a restart, so that no number is proposed twice.
-    /// </summary>
+    /// <summary>Tells the leader to continue after what it proposed before a restart, so that no number is proposed twice.</summary>
     public void Start() =>
         _nextUnused = _firstFree = SequenceNumber.Max(Replica.HighestOpen, Replica.LastExecuted).Next;
 
-    /// <summary>
-    /// Tells the leader to begin after the re-proposals, because the NEW-VIEW has fixed the batches up to there.
-    /// </summary>
+    /// <summary>Tells the leader to begin after the re-proposals, because the NEW-VIEW has fixed the batches up to there.</summary>
     public void OnViewEntered()
     {
         _nextUnused = _firstFree = SequenceNumber.Max(Replica.LastNewView!.Decision.Last, LowWatermark).Next;

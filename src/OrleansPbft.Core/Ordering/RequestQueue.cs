@@ -24,9 +24,7 @@ internal sealed class RequestQueue
     /// </summary>
     public const int OperationBytes = 128;
 
-    /// <summary>
-    /// The fixed overhead of agreeing on a batch, expressed as the number of requests that cost as much.
-    /// </summary>
+    /// <summary>The fixed overhead of agreeing on a batch, expressed as the number of requests that cost as much.</summary>
     public const int BatchCost = 8;
 
     private readonly Dictionary<ClientId, ClientQueue> _byClient = [];
@@ -47,9 +45,7 @@ internal sealed class RequestQueue
     /// </remarks>
     public int Share { get; private set; } = int.MaxValue;
 
-    /// <summary>
-    /// How many waiting requests are within their client's share, as last found by <see cref="ComputeShares"/>.
-    /// </summary>
+    /// <summary>How many waiting requests are within their client's share, as last found by <see cref="ComputeShares"/>.</summary>
     public int Ready { get; private set; }
 
     /// <summary>How many requests will be ready soon; see <see cref="Expect"/>.</summary>
@@ -348,9 +344,7 @@ internal sealed class RequestQueue
         /// <summary>How many requests were taken and not finished.</summary>
         public int InFlight { get; set; }
 
-        /// <summary>
-        /// The client's own limit of requests in flight, which <see cref="Limit"/> and <see cref="Pause"/> lower.
-        /// </summary>
+        /// <summary>The client's own limit of requests in flight, which <see cref="Limit"/> and <see cref="Pause"/> lower.</summary>
         public int MaxInFlight { get; set; } = int.MaxValue;
 
         /// <summary>See <see cref="Pause"/>; null if the client is not paused.</summary>

@@ -327,9 +327,7 @@ internal sealed class Pacemaker(ReplicaContext context, bool hasDrafts) : Replic
         return count;
     }
 
-    /// <summary>
-    /// Counts the replicas that suspect the view now. A replica that has given up the view always counts.
-    /// </summary>
+    /// <summary>Counts the replicas that suspect the view now. A replica that has given up the view always counts.</summary>
     private int CountSuspecting()
     {
         var (count, view) = (0, Replica.View);

@@ -210,9 +210,7 @@ internal sealed class ViewTimers(ProtocolOptions options, bool hasDrafts)
             _waitingSince.Plus(Grace)
         );
 
-    /// <summary>
-    /// Returns true if the view works, was busy at <paramref name="time"/> or later, and has not fallen idle.
-    /// </summary>
+    /// <summary>Returns true if the view works, was busy at <paramref name="time"/> or later, and has not fallen idle.</summary>
     private bool WasBusySince(Instant time, Instant now) =>
         _viewsWithoutProgress == 0 && _busyAt >= time && now < _busyAt.Plus(options.RequestTimeout);
 

@@ -12,9 +12,7 @@ public readonly record struct ClientId : IComparable<ClientId>
 
     internal const int Bytes = 16;
 
-    /// <summary>
-    /// Computes the id from <paramref name="publicKey"/>, the raw P-256 coordinates X ‖ Y (64 bytes).
-    /// </summary>
+    /// <summary>Computes the id from <paramref name="publicKey"/>, the raw P-256 coordinates X ‖ Y (64 bytes).</summary>
     internal static ClientId Of(ReadOnlySpan<byte> publicKey)
     {
         Span<byte> hash = stackalloc byte[Digest.Bytes];

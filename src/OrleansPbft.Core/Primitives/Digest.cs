@@ -57,9 +57,7 @@ internal readonly record struct Digest : IComparable<Digest>
     public override int GetHashCode() => _a.GetHashCode();
 
     /// <summary>Compares two digests byte by byte.</summary>
-    /// <returns>
-    /// A negative number if this digest sorts first, zero if both are equal, and otherwise a positive number.
-    /// </returns>
+    /// <returns>A negative number if this digest sorts first, zero if both are equal, and otherwise a positive number.</returns>
     public int CompareTo(Digest other) => (_a, _b, _c, _d).CompareTo((other._a, other._b, other._c, other._d));
 
     /// <summary>Formats the whole digest.</summary>

@@ -1,8 +1,6 @@
 namespace OrleansPbft;
 
-/// <summary>
-/// The position of a batch in the order that all correct replicas execute. The first batch has the number 1.
-/// </summary>
+/// <summary>The position of a batch in the order that all correct replicas execute. The first batch has the number 1.</summary>
 [JsonConverter(typeof(SequenceNumberJson))]
 public readonly record struct SequenceNumber : IComparable<SequenceNumber>
 {

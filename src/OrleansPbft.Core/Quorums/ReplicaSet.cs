@@ -2,9 +2,7 @@ using System.Collections;
 
 namespace OrleansPbft;
 
-/// <summary>
-/// An immutable set of replicas. Votes are counted with it, because a replica that is added twice counts once.
-/// </summary>
+/// <summary>An immutable set of replicas. Votes are counted with it, because a replica that is added twice counts once.</summary>
 public readonly record struct ReplicaSet : IReadOnlyCollection<ReplicaId>
 {
     internal ReplicaSet(ulong bits) => Bits = bits;

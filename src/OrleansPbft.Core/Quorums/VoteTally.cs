@@ -16,9 +16,7 @@ internal enum VoteOutcome
     Equivocation,
 }
 
-/// <summary>
-/// Holds one vote of each replica for a digest. Whatever a peer sends, it never grows beyond n votes.
-/// </summary>
+/// <summary>Holds one vote of each replica for a digest. Whatever a peer sends, it never grows beyond n votes.</summary>
 /// <remarks>Every phase of every sequence number has its own tally. No allocation after construction.</remarks>
 internal sealed class VoteTally(int replicas)
 {
@@ -60,9 +58,7 @@ internal sealed class VoteTally(int replicas)
         return matching;
     }
 
-    /// <summary>
-    /// The digest that at least <paramref name="needed"/> replicas voted for; null when there is none.
-    /// </summary>
+    /// <summary>The digest that at least <paramref name="needed"/> replicas voted for; null when there is none.</summary>
     /// <param name="needed">
     /// The threshold. At most one digest can reach a quorum. If several digests reach a lower threshold, the first is
     /// returned.

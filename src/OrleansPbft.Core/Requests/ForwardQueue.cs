@@ -21,9 +21,7 @@ internal sealed class ForwardQueue(TimeSpan repeatAfter)
         _turns.Add(pending.Request.Id.Client, pending.ForwardNode);
     }
 
-    /// <summary>
-    /// The request whose turn it is, or null. Call <see cref="MarkForwarded"/> or <see cref="Remove"/> next.
-    /// </summary>
+    /// <summary>The request whose turn it is, or null. Call <see cref="MarkForwarded"/> or <see cref="Remove"/> next.</summary>
     public PendingRequest? Next(Instant now)
     {
         while (_forwarded.First?.Value is { } oldest && oldest.ForwardedAt.Plus(repeatAfter) <= now)

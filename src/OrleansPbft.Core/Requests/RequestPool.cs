@@ -8,9 +8,7 @@ namespace OrleansPbft.Core;
 /// </remarks>
 internal sealed class RequestPool(ReplicaContext context) : ReplicaComponent(context)
 {
-    /// <summary>
-    /// How many small requests a backup forwards in a <see cref="ForwardPeriod"/>. The primary must verify each.
-    /// </summary>
+    /// <summary>How many small requests a backup forwards in a <see cref="ForwardPeriod"/>. The primary must verify each.</summary>
     public const int ForwardBurst = 64;
 
     public static readonly TimeSpan ForwardPeriod = TimeSpan.FromMilliseconds(250);

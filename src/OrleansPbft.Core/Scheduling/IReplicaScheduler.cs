@@ -1,8 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// Lets the host decide when a replica's costly work is done, and attribute that work to a peer or client.
-/// </summary>
+/// <summary>Lets the host decide when a replica's costly work is done, and attribute that work to a peer or client.</summary>
 /// <remarks>A scheduler can delay work, as a slow network can. It cannot change a vote, a result or a digest.</remarks>
 internal interface IReplicaScheduler
 {
@@ -38,9 +36,7 @@ internal interface IReplicaScheduler
     /// <returns>False if the read is to be answered at once.</returns>
     bool TryRequeue(Read read);
 
-    /// <summary>
-    /// Charges the replica's time to <paramref name="workload"/> from now on, and returns the previous workload.
-    /// </summary>
+    /// <summary>Charges the replica's time to <paramref name="workload"/> from now on, and returns the previous workload.</summary>
     Workload SwitchTo(Workload workload);
 }
 

@@ -167,9 +167,7 @@ internal sealed class ReplicatedState
     /// A hash chain over the outcomes of all grain calls so far. Each batch with outcomes names the digest that the
     /// state had when they were computed.
     /// </summary>
-    /// <remarks>
-    /// A disaster recovery may lack a batch. The chain then shows which later outcomes must not be applied.
-    /// </remarks>
+    /// <remarks>A disaster recovery may lack a batch. The chain then shows which later outcomes must not be applied.</remarks>
     public Digest OutcomeChain => SessionTable.OutcomeChain;
 
     /// <inheritdoc cref="IConfigurationService.IsProgramAgreed"/>

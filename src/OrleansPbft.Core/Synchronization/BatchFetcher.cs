@@ -4,9 +4,7 @@ namespace OrleansPbft.Core;
 /// Pulls the batches that this replica lacks, and answers its peers' requests for batches
 /// (docs/internals/agreement.md#lost-messages).
 /// </summary>
-/// <remarks>
-/// This replica has at most one request outstanding with each peer, so large answers never pile up on a slow link.
-/// </remarks>
+/// <remarks>This replica has at most one request outstanding with each peer, so large answers never pile up on a slow link.</remarks>
 internal sealed class BatchFetcher(ReplicaContext context) : ReplicaComponent(context)
 {
     private readonly Fetch?[] _outstanding = new Fetch?[context.Options.Cluster.Replicas];
@@ -170,9 +168,7 @@ internal sealed class BatchFetcher(ReplicaContext context) : ReplicaComponent(co
     /// Returns true if some peer was recently asked for this batch. Later, the peer <paramref name="second"/> may be
     /// asked too, because the first peer may be faulty.
     /// </summary>
-    /// <remarks>
-    /// The wait is the second peer's time-out, which the first peer cannot inflate by answering slowly.
-    /// </remarks>
+    /// <remarks>The wait is the second peer's time-out, which the first peer cannot inflate by answering slowly.</remarks>
     private bool IsRequested(SequenceNumber sequence, ReplicaId second)
     {
         foreach (var fetch in _outstanding)

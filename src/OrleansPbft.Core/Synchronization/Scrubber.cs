@@ -4,17 +4,13 @@ namespace OrleansPbft.Core;
 /// Continuously verifies the stored state against its certified digest, a few ranges at a time. This finds disk
 /// corruption while the peers still have good copies, and also wrong rows that pass the storage's own checksums.
 /// </summary>
-/// <remarks>
-/// A mismatch raises <see cref="IStateStorage.Damage"/>, and <see cref="StateTransfer"/> then repairs the state.
-/// </remarks>
+/// <remarks>A mismatch raises <see cref="IStateStorage.Damage"/>, and <see cref="StateTransfer"/> then repairs the state.</remarks>
 internal sealed class Scrubber(ReplicaContext context, IStateStorage storage) : ReplicaComponent(context)
 {
     /// <summary>The approximate longest duration of one pass over the whole state: a day.</summary>
     private const int RoundSeconds = 86_400;
 
-    /// <summary>
-    /// The pace is in <see cref="StateRange.Weight"/>, because a small row costs far more than its bytes.
-    /// </summary>
+    /// <summary>The pace is in <see cref="StateRange.Weight"/>, because a small row costs far more than its bytes.</summary>
     private const int MinWeightPerSecond = 64 << 10;
 
     // So that an idle silo is quiet, the pauses grow while there is no new checkpoint and no damage: by their normal

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// Brings a <see cref="StateStore"/> to one certified checkpoint, the target. The donors need not be trusted.
-/// </summary>
+/// <summary>Brings a <see cref="StateStore"/> to one certified checkpoint, the target. The donors need not be trusted.</summary>
 /// <remarks>
 /// <para>The download follows the chain of headers from the target back to the stored checkpoint, and applies the
 /// change sets in between. If the stored rows were verified, it is then done. Otherwise, or if the change sets are
@@ -65,14 +63,10 @@ internal sealed class StateDownload
 
     public bool HasHeader => _header is not null;
 
-    /// <summary>
-    /// True if other code has moved the store to a different checkpoint. This download must not be used any more.
-    /// </summary>
+    /// <summary>True if other code has moved the store to a different checkpoint. This download must not be used any more.</summary>
     public bool IsOvertaken => _store.Id != _stored;
 
-    /// <summary>
-    /// True while the download needs earlier headers or change sets, which donors keep only for a limited time.
-    /// </summary>
+    /// <summary>True while the download needs earlier headers or change sets, which donors keep only for a limited time.</summary>
     public bool NeedsHistory => HasHeader && _phase is ChunkKind.Header or ChunkKind.Changes;
 
     /// <summary>The checkpoint after which the download may need headers and change sets.</summary>
@@ -92,9 +86,7 @@ internal sealed class StateDownload
     /// <summary>How many bytes of the change sets or of the ranges are present, and how many there are.</summary>
     public (long Done, long Total) Progress { get; private set; }
 
-    /// <summary>
-    /// Applies change sets or verifies local ranges, until about <paramref name="maxRows"/> rows are handled.
-    /// </summary>
+    /// <summary>Applies change sets or verifies local ranges, until about <paramref name="maxRows"/> rows are handled.</summary>
     /// <returns>The number of handled rows.</returns>
     public long Walk(long maxRows)
     {
@@ -345,13 +337,9 @@ internal enum ChunkOutcome
     /// <summary>The chunk was wanted and is verified. It was taken.</summary>
     Accepted,
 
-    /// <summary>
-    /// The chunk does not match its digest, so the donor is faulty. It is wanted again, from another donor.
-    /// </summary>
+    /// <summary>The chunk does not match its digest, so the donor is faulty. It is wanted again, from another donor.</summary>
     Bad,
 
-    /// <summary>
-    /// The chunk is not wanted, or no longer. It was not verified, so this says nothing about its sender.
-    /// </summary>
+    /// <summary>The chunk is not wanted, or no longer. It was not verified, so this says nothing about its sender.</summary>
     NotWanted,
 }

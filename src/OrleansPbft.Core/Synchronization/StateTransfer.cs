@@ -71,9 +71,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
                 (due, donor) => Instant.Min(due, DueOf(donor))
             );
 
-    /// <summary>
-    /// True when at most f donors are usable. The others have probably dropped this state.
-    /// </summary>
+    /// <summary>True when at most f donors are usable. The others have probably dropped this state.</summary>
     private bool LacksDonors => _donors.Count(static donor => donor.IsUsable) <= Cluster.MaxFaulty;
 
     private IStateStorage Storage => state.Store.Storage;

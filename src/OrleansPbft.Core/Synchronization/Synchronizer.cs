@@ -152,9 +152,7 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
             Report(ProtocolEventKind.Resent, peer.LastExecuted, about: peer.Sender, amount: sent);
     }
 
-    /// <summary>
-    /// Sends our STATUS after a time-out without progress, and more rarely when there is nothing to wait for.
-    /// </summary>
+    /// <summary>Sends our STATUS after a time-out without progress, and more rarely when there is nothing to wait for.</summary>
     public override void Poll()
     {
         if (Cluster.Replicas == 1)

@@ -2,9 +2,7 @@ using System.Buffers;
 
 namespace OrleansPbft.GrainStore;
 
-/// <summary>
-/// What an ordered operation has done. Replicas exchange and sign these values, so never renumber them.
-/// </summary>
+/// <summary>What an ordered operation has done. Replicas exchange and sign these values, so never renumber them.</summary>
 [Flags]
 internal enum OperationEffects : byte
 {

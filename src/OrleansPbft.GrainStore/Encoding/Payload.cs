@@ -2,9 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace OrleansPbft.GrainStore;
 
-/// <summary>
-/// A value of the application inside a record of this library, encoded as a message.
-/// </summary>
+/// <summary>A value of the application inside a record of this library, encoded as a message.</summary>
 internal readonly record struct Payload(byte[] Bytes)
 {
     /// <summary>Embeds a payload as it is, so that an export shows its structure.</summary>

@@ -64,9 +64,7 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
                 ?? throw new InvalidDataException("The row key lacks the grain's type or key.");
 
     /// <param name="existed">True if the subject existed before the call.</param>
-    /// <returns>
-    /// Whether the history had no entries, so that the sweeper may have new work, and the size of the new entries.
-    /// </returns>
+    /// <returns>Whether the history had no entries, so that the sweeper may have new work, and the size of the new entries.</returns>
     public (bool IsFirst, long Bytes) Append(StoredEntry call, int period = 0, bool existed = false)
     {
         var header = Header;

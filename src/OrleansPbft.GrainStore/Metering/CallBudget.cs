@@ -2,9 +2,7 @@ using System.Runtime.CompilerServices;
 
 namespace OrleansPbft.GrainStore;
 
-/// <summary>
-/// The steps, memory and depth that one top-level grain call and its nested calls have used, and their limits.
-/// </summary>
+/// <summary>The steps, memory and depth that one top-level grain call and its nested calls have used, and their limits.</summary>
 internal sealed class CallBudget
 {
     private nint _stackStart;
@@ -73,9 +71,7 @@ internal sealed class CallBudget
         throw Abort($"The call took more than {GrainPrices.MaxSteps} steps, so it was stopped.");
     }
 
-    /// <summary>
-    /// Stops a call whose frames are much larger than its depth suggests, such as frames of a library.
-    /// </summary>
+    /// <summary>Stops a call whose frames are much larger than its depth suggests, such as frames of a library.</summary>
     public void RequireStack()
     {
         byte marker = 0;

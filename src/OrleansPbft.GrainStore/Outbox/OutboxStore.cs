@@ -44,9 +44,7 @@ internal sealed record OutboxRequest(
             Domain = c.Of("domain"u8, r?.Domain, Presence.Added),
         };
 
-    /// <summary>
-    /// For a generic class, its full name, which <see cref="Name"/> does not tell.
-    /// </summary>
+    /// <summary>For a generic class, its full name, which <see cref="Name"/> does not tell.</summary>
     public string? Class { get; init; }
 
     /// <summary>The domain that the grain has addressed; null if it has named a member, or asked all.</summary>

@@ -8,9 +8,7 @@ internal readonly record struct StreamPath(string Namespace, string Key)
     private const int MaxNamespaceChars = 200;
     private const int MaxKeyChars = 1024;
 
-    /// <summary>
-    /// The name of the log that stores the items of all streams in this namespace.
-    /// </summary>
+    /// <summary>The name of the log that stores the items of all streams in this namespace.</summary>
     public string Log => LogPrefix + Uri.EscapeDataString(Namespace);
 
     /// <summary>Parses the format of <see cref="ToString"/>.</summary>

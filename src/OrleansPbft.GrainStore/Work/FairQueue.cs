@@ -1,8 +1,6 @@
 namespace OrleansPbft.GrainStore;
 
-/// <summary>
-/// A <em>lane</em> is the unit of fairness for scheduled work: the items that one client has caused for one method.
-/// </summary>
+/// <summary>A <em>lane</em> is the unit of fairness for scheduled work: the items that one client has caused for one method.</summary>
 /// <param name="Name">Identifies the client, the grain class and the method.</param>
 /// <param name="IsPostponed">True for the separate lane of the items on which the replicas did not agree.</param>
 internal readonly record struct Lane(string Name, bool IsPostponed)

@@ -45,9 +45,7 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
     /// </summary>
     public MemberStanding Standing { get; private set; }
 
-    /// <summary>
-    /// The newest cluster file that the member knows. The member may not have entered the file's last epoch yet.
-    /// </summary>
+    /// <summary>The newest cluster file that the member knows. The member may not have entered the file's last epoch yet.</summary>
     public ClusterFile Newest => _newest;
 
     /// <summary>The digest of this process's application code, in hexadecimal digits.</summary>
@@ -88,9 +86,7 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
 
     /// <summary>Creates the member's next voting key, or loads that key if it exists already.</summary>
     /// <param name="replaced">The fingerprint of the voting key to be replaced.</param>
-    /// <returns>
-    /// The next key; null if the member is not voting, or if its current key has another fingerprint.
-    /// </returns>
+    /// <returns>The next key; null if the member is not voting, or if its current key has another fingerprint.</returns>
     public ProvenKey? PrepareVotingKey(string replaced)
     {
         lock (_gate)
@@ -130,9 +126,7 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
     /// Counts the replicas that report that they are running in the file's newest epoch, or a later epoch, and have
     /// that epoch's initial state.
     /// </summary>
-    /// <remarks>
-    /// A replica in a view change counts too, because it may need this member's vote to finish the view change.
-    /// </remarks>
+    /// <remarks>A replica in a view change counts too, because it may need this member's vote to finish the view change.</remarks>
     public async Task<int> CountWorkingAsync(ClusterFile file) =>
         (await host.Network.ReadStatusAsync(file)).Count(status =>
             status.Epoch >= file.Current.Epoch
@@ -257,9 +251,7 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
             replica?.Dispose();
     }
 
-    /// <summary>
-    /// Returns why the process's build or its own settings cannot run a configuration; null if they can.
-    /// </summary>
+    /// <summary>Returns why the process's build or its own settings cannot run a configuration; null if they can.</summary>
     private string? FindProblemWithOptions(ClusterConfiguration configuration)
     {
         if (FormatVersions.FindUnsupported(configuration.Options) is { } unsupported)
@@ -359,9 +351,7 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
         }
     }
 
-    /// <summary>
-    /// Returns true if f + 1 replicas are running in the file's newest epoch. Otherwise logs how many are.
-    /// </summary>
+    /// <summary>Returns true if f + 1 replicas are running in the file's newest epoch. Otherwise logs how many are.</summary>
     private async Task<bool> HasWeakQuorumAsync(ClusterFile file)
     {
         var (epoch, needed) = (file.Current.Epoch, file.Current.Membership.Cluster.WeakQuorum);

@@ -80,14 +80,10 @@ internal interface IMemberFolder
 
     KeyPair Identity { get; }
 
-    /// <summary>
-    /// Why the previous identity key could not be erased from the folder; null if no retired key remains.
-    /// </summary>
+    /// <summary>Why the previous identity key could not be erased from the folder; null if no retired key remains.</summary>
     string? RetiredIdentityProblem { get; }
 
-    /// <summary>
-    /// Switches to the next identity key if the configuration names that key, and erases the retired key.
-    /// </summary>
+    /// <summary>Switches to the next identity key if the configuration names that key, and erases the retired key.</summary>
     void UseIdentityOf(ClusterConfiguration configuration);
 
     /// <summary>Loads the identity key that a configuration names; null if the folder lacks it. The caller disposes of it.</summary>

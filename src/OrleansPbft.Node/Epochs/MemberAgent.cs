@@ -129,9 +129,7 @@ internal sealed class MemberAgent(INodeEnvironment host, EpochManager epochs, No
     private bool AwaitsThisSilo(ConfigurationProposal proposal) =>
         proposal.Round is not null && !proposal.Ready.Contains(Member);
 
-    /// <summary>
-    /// Confirms readiness for all proposals concurrently, so that one refusal delays no other proposal.
-    /// </summary>
+    /// <summary>Confirms readiness for all proposals concurrently, so that one refusal delays no other proposal.</summary>
     private Task ConfirmReadyAsync(ClusterConfiguration current, IEnumerable<ConfigurationProposal> proposals) =>
         Task.WhenAll(
             proposals

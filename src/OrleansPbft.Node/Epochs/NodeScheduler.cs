@@ -4,9 +4,7 @@ namespace OrleansPbft.Node;
 /// Runs the asynchronous methods of a <see cref="PbftNode"/>, which handle configuration changes, on the thread of the
 /// replica's event loop, between two iterations of that loop.
 /// </summary>
-/// <remarks>
-/// The methods therefore need no locks against the replica, and a simulation can repeat them from its seed.
-/// </remarks>
+/// <remarks>The methods therefore need no locks against the replica, and a simulation can repeat them from its seed.</remarks>
 /// <param name="onFailed">Called with any exception that ends a scheduled method.</param>
 internal sealed class NodeScheduler(HostClock clock, Action wake, Action<Exception> onFailed) : SynchronizationContext
 {
@@ -23,9 +21,7 @@ internal sealed class NodeScheduler(HostClock clock, Action wake, Action<Excepti
     /// <summary>Stops the scheduler permanently, so that no waiting method continues. Any thread may call it.</summary>
     public void Stop() => _isStopped = true;
 
-    /// <summary>
-    /// Returns a task that completes after the delay. Only methods that run on this scheduler may call it.
-    /// </summary>
+    /// <summary>Returns a task that completes after the delay. Only methods that run on this scheduler may call it.</summary>
     /// <param name="early">The source of the returned task, with which the caller can end the delay early.</param>
     public Task Delay(TimeSpan delay, TaskCompletionSource? early = null)
     {

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Node;
 
-/// <summary>
-/// Applies an injected fault to the messages of one replica, until the fault is cleared or replaced. Thread-safe.
-/// </summary>
+/// <summary>Applies an injected fault to the messages of one replica, until the fault is cleared or replaced. Thread-safe.</summary>
 internal sealed class ActiveFault(
     ReplicaId self,
     Behaviour behaviour,
@@ -17,9 +15,7 @@ internal sealed class ActiveFault(
     private readonly List<PeerEnvelope> _toPeers = []; // guarded by _gate
     private readonly List<ClientEnvelope> _toClients = []; // guarded by _gate
 
-    /// <summary>
-    /// The fault's mode and argument, for display; null if the behaviour was set without a named fault.
-    /// </summary>
+    /// <summary>The fault's mode and argument, for display; null if the behaviour was set without a named fault.</summary>
     public Fault? Fault => fault;
 
     /// <summary>True if the fault pauses the replica's loop.</summary>

@@ -2,9 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace OrleansPbft.Node;
 
-/// <summary>
-/// Authenticates and sends the messages of one iteration of a replica's loop. An injected fault may alter them.
-/// </summary>
+/// <summary>Authenticates and sends the messages of one iteration of a replica's loop. An injected fault may alter them.</summary>
 /// <remarks>
 /// Each receiver gets all its messages under one MAC. Replies are sent last, because the whole cluster waits for a
 /// vote, but only one client waits for a reply. Large amounts of results are spread over several iterations, so that

@@ -27,9 +27,7 @@ internal struct EnvelopeBill(int envelopeBytes)
     /// <summary>True if the envelope had a read that was answered.</summary>
     public bool HasAnsweredRead { get; private set; }
 
-    /// <summary>
-    /// True if the envelope had only new PRE-PREPAREs and votes, or parts of the state that this replica asked for.
-    /// </summary>
+    /// <summary>True if the envelope had only new PRE-PREPAREs and votes, or parts of the state that this replica asked for.</summary>
     /// <remarks>
     /// Such messages are not charged, because the protocol limits their number. So a correct vote is never throttled,
     /// however busy the cluster is.

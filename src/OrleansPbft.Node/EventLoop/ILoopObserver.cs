@@ -59,9 +59,7 @@ internal interface ILoopObserver
     /// <summary>A fault was injected, or has ended if <paramref name="fault"/> is null. Called by any thread.</summary>
     void OnFaultSet(string? fault) { }
 
-    /// <summary>
-    /// The disk has become full, or has space again. The replica sends nothing while the disk is full.
-    /// </summary>
+    /// <summary>The disk has become full, or has space again. The replica sends nothing while the disk is full.</summary>
     /// <param name="reason">The journal's error message; null if there is space again.</param>
     void OnSpaceChanged(string? reason) { }
 

@@ -23,9 +23,7 @@ internal readonly record struct IncomingEnvelope(
     public bool IsRequeued { get; init; }
 }
 
-/// <summary>
-/// The input of one step of a replica: an authenticated message, or a notification from the replica's host.
-/// </summary>
+/// <summary>The input of one step of a replica: an authenticated message, or a notification from the replica's host.</summary>
 /// <param name="Trace">The trace context that came with the message.</param>
 /// <param name="At">When the message was verified, which is also the time of the step.</param>
 /// <param name="Origin">

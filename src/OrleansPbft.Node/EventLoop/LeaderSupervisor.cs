@@ -29,9 +29,7 @@ internal sealed class LeaderSupervisor(Replica replica, LoopContext context)
     /// <summary>How many of the leader's proposals were not executed after the last round.</summary>
     public int Outstanding { get; private set; }
 
-    /// <summary>
-    /// Appoints a new leader if the previous leader was lost and <see cref="ReplacementInterval"/> allows it.
-    /// </summary>
+    /// <summary>Appoints a new leader if the previous leader was lost and <see cref="ReplacementInterval"/> allows it.</summary>
     /// <returns>True if the replica must take <see cref="Input.LeaderReplaced"/> before any other input.</returns>
     public bool TryReplace(Instant now)
     {

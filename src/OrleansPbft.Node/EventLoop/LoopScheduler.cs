@@ -2,9 +2,7 @@ using System.Runtime.ExceptionServices;
 
 namespace OrleansPbft.Node;
 
-/// <summary>
-/// How long an iteration of a replica's loop took without flushing the journal, and what took most of that time.
-/// </summary>
+/// <summary>How long an iteration of a replica's loop took without flushing the journal, and what took most of that time.</summary>
 /// <param name="Costliest">The peer or client whose single message or request took the longest.</param>
 internal readonly record struct IterationCost(TimeSpan Duration, WorkloadKind Cause, Account Costliest)
 {

@@ -74,9 +74,7 @@ internal sealed class ReplicaLoop
     /// <summary>Why the replica has halted permanently; null while it is running.</summary>
     public string? Halted => _halted;
 
-    /// <summary>
-    /// The journal's error message while the disk is full; otherwise null. Nothing is sent while the disk is full.
-    /// </summary>
+    /// <summary>The journal's error message while the disk is full; otherwise null. Nothing is sent while the disk is full.</summary>
     public string? DiskFullReason => _diskFullReason;
 
     /// <summary>True while the records of an iteration are not durable, and its messages wait.</summary>
@@ -112,9 +110,7 @@ internal sealed class ReplicaLoop
     /// <summary>An injected crash: the loop stands still like a stopped process, and continues where it stopped.</summary>
     private bool IsPaused => _context.Faults?.Current is { IsPaused: true };
 
-    /// <summary>
-    /// Queues an envelope in the inbox. An envelope that cannot be queued is dropped, and reported to the observer.
-    /// </summary>
+    /// <summary>Queues an envelope in the inbox. An envelope that cannot be queued is dropped, and reported to the observer.</summary>
     public void Deliver(in IncomingEnvelope envelope)
     {
         var isThrottled = false;
@@ -284,9 +280,7 @@ internal sealed class ReplicaLoop
             _observer.OnHalted(reason);
     }
 
-    /// <summary>
-    /// Adds a broadcast to this iteration's messages. Call it only from <see cref="ILoopObserver.OnPerformed"/>.
-    /// </summary>
+    /// <summary>Adds a broadcast to this iteration's messages. Call it only from <see cref="ILoopObserver.OnPerformed"/>.</summary>
     public void Broadcast(IPeerMessage message) => _sender.Add(_clock.Now, Effect.Broadcast(message), default);
 
     /// <summary>Adds a message for one peer, like <see cref="Broadcast"/>.</summary>
@@ -465,9 +459,7 @@ internal sealed class ReplicaLoop
         _observer.OnStepped(arrival.At, arrival, output.Effects[before..]);
     }
 
-    /// <summary>
-    /// Gathers all of this iteration's inputs for the leader into one round, so that batches grow with the load.
-    /// </summary>
+    /// <summary>Gathers all of this iteration's inputs for the leader into one round, so that batches grow with the load.</summary>
     private LeaderRound? GatherLeaderRound()
     {
         var now = _clock.Now;

@@ -6,9 +6,7 @@ internal enum AccountKind
     /// <summary>The replica's own work, and messages that agreement needs. Nobody is throttled for these.</summary>
     Own = 0,
 
-    /// <summary>
-    /// A peer's protocol messages that agreement does not need, such as a STATUS or a redundant vote.
-    /// </summary>
+    /// <summary>A peer's protocol messages that agreement does not need, such as a STATUS or a redundant vote.</summary>
     PeerMessages,
 
     /// <summary>What a peer asks this replica to do: to send a batch or the state, or to order a client's request.</summary>
@@ -67,18 +65,14 @@ internal sealed class TimeShares(ClusterSize cluster, HostClock clock, Func<Clie
     /// <summary>The clients' shares. Any thread may use them, and the client port charges them too.</summary>
     public ClientShares Clients { get; } = new(clock, organisationOf);
 
-    /// <summary>
-    /// Estimates the time that bytes take in TLS and in the kernel, which the loop cannot measure: 4 ns a byte.
-    /// </summary>
+    /// <summary>Estimates the time that bytes take in TLS and in the kernel, which the loop cannot measure: 4 ns a byte.</summary>
     public static TimeSpan CostOfBytes(long bytes) => new(bytes * 4 / TimeSpan.NanosecondsPerTick);
 
     /// <summary>Estimates the cost of ordering a request, excluding its execution.</summary>
     public static TimeSpan CostOfOrdering(Request request, int outcomeBytes = 0) =>
         OrderedByteFactor * CostOfBytes(request.Envelope.Length + outcomeBytes);
 
-    /// <summary>
-    /// Charges for receiving a message for which the peer's queue had no room. Call it under the inbox's lock.
-    /// </summary>
+    /// <summary>Charges for receiving a message for which the peer's queue had no room. Call it under the inbox's lock.</summary>
     public void ChargeDropped(ReplicaId peer, int bytes) =>
         _dropped[peer.Index].Charge(clock.Now, CostOfBytes(Math.Max(bytes, MinDroppedBytes)), DroppedFraction);
 

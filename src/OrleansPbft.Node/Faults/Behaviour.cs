@@ -2,9 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace OrleansPbft.Node;
 
-/// <summary>
-/// Alters the input of a correct replica and the envelopes that it sends, so that the replica appears faulty.
-/// </summary>
+/// <summary>Alters the input of a correct replica and the envelopes that it sends, so that the replica appears faulty.</summary>
 /// <remarks>
 /// <para>The replica's state machines stay correct. This base class alters nothing, and each fault mode overrides the
 /// methods that it needs.</para>
@@ -68,9 +66,7 @@ internal abstract class Behaviour(BehaviourContext context)
             Distort(others, effect, envelopes);
     }
 
-    /// <summary>
-    /// Adds the envelopes that the faulty replica sends when it should relay another party's envelope.
-    /// </summary>
+    /// <summary>Adds the envelopes that the faulty replica sends when it should relay another party's envelope.</summary>
     public void Relay(ReplicaId to, ReadOnlyMemory<byte> envelope, ICollection<PeerEnvelope> envelopes) =>
         DistortRelay(to, envelope, envelopes);
 

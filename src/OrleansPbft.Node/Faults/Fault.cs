@@ -34,9 +34,7 @@ internal sealed record Fault
     /// <summary>The client whose requests are dropped. Only for <see cref="FaultMode.Censor"/>.</summary>
     public ClientId Client { get; private init; }
 
-    /// <summary>
-    /// The fraction of the replica's messages that is lost, from 0 to 1. Only for <see cref="FaultMode.Drop"/>.
-    /// </summary>
+    /// <summary>The fraction of the replica's messages that is lost, from 0 to 1. Only for <see cref="FaultMode.Drop"/>.</summary>
     public double Rate { get; private init; }
 
     /// <summary>Creates a fault whose mode needs no argument.</summary>
@@ -70,9 +68,7 @@ internal sealed record Fault
         return fault is not null;
     }
 
-    /// <summary>
-    /// The fault as people write it: <c>lie</c>, <c>drop:0.3</c>, or <c>censor:</c> and 32 hexadecimal digits.
-    /// </summary>
+    /// <summary>The fault as people write it: <c>lie</c>, <c>drop:0.3</c>, or <c>censor:</c> and 32 hexadecimal digits.</summary>
     public override string ToString() =>
         Mode switch
         {

@@ -4,9 +4,7 @@ namespace OrleansPbft.Node;
 /// The faults that can be injected into a replica. The replica's state machine stays correct, and only its incoming and
 /// outgoing messages are changed.
 /// </summary>
-/// <remarks>
-/// No mode changes what a replica sends to itself: a primary receives its own PRE-PREPAREs unchanged and at once.
-/// </remarks>
+/// <remarks>No mode changes what a replica sends to itself: a primary receives its own PRE-PREPAREs unchanged and at once.</remarks>
 internal enum FaultMode : byte
 {
     /// <summary>Not a mode.</summary>

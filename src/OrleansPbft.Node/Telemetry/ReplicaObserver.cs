@@ -369,9 +369,7 @@ internal sealed class ReplicaObserver : ILoopObserver
             _timelines.OnCheckpointTaken(what.Sequence, what.Batch, now);
     }
 
-    /// <summary>
-    /// Writes the span for a request that is forwarded to a peer, and returns the trace context to send along.
-    /// </summary>
+    /// <summary>Writes the span for a request that is forwarded to a peer, and returns the trace context to send along.</summary>
     private ActivityContext OnForwarding(RequestId request, ReplicaId to, Instant now)
     {
         if (!_requests.TryGet(request, out var trace) || trace.BeginsHere)

@@ -34,9 +34,7 @@ public sealed class AllowGrainsAttribute(params Type[] callers) : Attribute
 /// subscribe. Without this attribute, an <see cref="AllowReadAttribute"/> must grant <see cref="GrainData.Events"/> to
 /// that client.
 /// </summary>
-/// <remarks>
-/// The subscribing grains must check to whom they reveal the items. Implicit subscribers always receive the items.
-/// </remarks>
+/// <remarks>The subscribing grains must check to whom they reveal the items. Implicit subscribers always receive the items.</remarks>
 /// <param name="subscribers">The interfaces of the grains that may subscribe. An empty list allows all grains.</param>
 [AttributeUsage(AttributeTargets.Class)]
 public sealed class AllowSubscribersAttribute(params Type[] subscribers) : Attribute

@@ -38,9 +38,7 @@ internal sealed class GrainInterface
 
     public Type Type { get; }
 
-    /// <summary>
-    /// The name of the grain type: the interface's <c>[Alias]</c>, or else its name without the leading I.
-    /// </summary>
+    /// <summary>The name of the grain type: the interface's <c>[Alias]</c>, or else its name without the leading I.</summary>
     public string Name { get; }
 
     /// <summary><c>String</c>, <c>Int64</c> or <c>Guid</c>, followed by <c>+String</c> for a compound key.</summary>
@@ -64,9 +62,7 @@ internal sealed class GrainInterface
                 )
         );
 
-    /// <summary>
-    /// Finds the replicated grain interface of an Orleans grain reference type; null unless there is exactly one.
-    /// </summary>
+    /// <summary>Finds the replicated grain interface of an Orleans grain reference type; null unless there is exactly one.</summary>
     public static GrainInterface? OfReference(Type type) =>
         OfReferences.GetValue(type, static type => Array.ConvertAll(LeavesOf(type), Of)) is [var only] ? only : null;
 
@@ -152,9 +148,7 @@ internal sealed class GrainInterface
                 var (guid, extension) => GrainIdKeyExtensions.CreateGuidKey((Guid)guid, extension),
             };
 
-    /// <summary>
-    /// Converts a key in Orleans' format to the grain's type name and key as text, such as <c>Account/alice</c>.
-    /// </summary>
+    /// <summary>Converts a key in Orleans' format to the grain's type name and key as text, such as <c>Account/alice</c>.</summary>
     public GrainPath PathOf(IdSpan key)
     {
         if (KeyType == nameof(String))

@@ -82,9 +82,7 @@ public static class GrainMeter
         }
     }
 
-    /// <summary>
-    /// Checks a <see langword="stackalloc"/> in a loop as <see cref="Stack"/> does, and also charges for each byte.
-    /// </summary>
+    /// <summary>Checks a <see langword="stackalloc"/> in a loop as <see cref="Stack"/> does, and also charges for each byte.</summary>
     /// <returns><paramref name="bytes"/>, unchanged.</returns>
     /// <exception cref="OperationRejectedException">
     /// The size exceeds 1,024 bytes, or the call exceeds its steps.
@@ -125,9 +123,7 @@ public static class GrainMeter
     /// Suspends charging the call, for work that only some replicas do during this call, such as creating a singleton
     /// service.
     /// </summary>
-    /// <returns>
-    /// The token to pass to <see cref="Resume"/>; null if no call runs, or if charging is already suspended.
-    /// </returns>
+    /// <returns>The token to pass to <see cref="Resume"/>; null if no call runs, or if charging is already suspended.</returns>
     public static object? Pause()
     {
         if (CallBudget.Current is not { Outer: null } budget)

@@ -22,9 +22,7 @@ internal static class MemorySize
     /// <summary>The bytes of an array element of this type: a struct, or a reference.</summary>
     public static long OfValue(Type type) => Values.GetOrAdd(type, MeasureValue);
 
-    /// <summary>
-    /// The bytes of an object on the heap, without the objects that it refers to. A struct is measured as boxed.
-    /// </summary>
+    /// <summary>The bytes of an object on the heap, without the objects that it refers to. A struct is measured as boxed.</summary>
     public static long OfObject(Type type) => Objects.GetOrAdd(type, MeasureObject);
 
     /// <summary>The bytes of an element in a list, a queue or a stack, including spare capacity.</summary>

@@ -60,8 +60,6 @@ public sealed record OutboxResult<TAnswer>
     /// </summary>
     public string? Error { get; }
 
-    /// <summary>
-    /// The names of the members that reported this outcome; empty if the request expired or the members disagreed.
-    /// </summary>
+    /// <summary>The names of the members that reported this outcome; empty if the request expired or the members disagreed.</summary>
     public IReadOnlyList<string> Members { get; }
 }

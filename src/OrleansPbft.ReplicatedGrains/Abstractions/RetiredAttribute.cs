@@ -4,9 +4,7 @@ namespace OrleansPbft;
 /// Declares that a field or property was removed on purpose. The replicas delete its stored values, after each grain's
 /// migrations have read them. Without this attribute, an upgrade that would lose them is refused.
 /// </summary>
-/// <remarks>
-/// Organisations must approve the upgrade that adds this attribute. Keep the attribute, to reserve the name or id.
-/// </remarks>
+/// <remarks>Organisations must approve the upgrade that adds this attribute. Keep the attribute, to reserve the name or id.</remarks>
 [AttributeUsage(AttributeTargets.Class | AttributeTargets.Struct, AllowMultiple = true, Inherited = false)]
 public sealed class RetiredAttribute : Attribute
 {

@@ -63,9 +63,7 @@ internal sealed class GrainMethod
     /// <summary>True for <c>[OneWay]</c>: a call from another grain runs later, in a transaction of its own.</summary>
     public bool IsOneWay { get; }
 
-    /// <summary>
-    /// True for <c>[AlwaysInterleave]</c>: the method may run while another call of the same grain waits.
-    /// </summary>
+    /// <summary>True for <c>[AlwaysInterleave]</c>: the method may run while another call of the same grain waits.</summary>
     public bool Interleaves { get; }
 
     public TransactionOption Transaction { get; }

@@ -1,8 +1,6 @@
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>
-/// Finds the <c>Apply</c> overload of a journaled grain's state for an event, as Orleans does with dynamic binding.
-/// </summary>
+/// <summary>Finds the <c>Apply</c> overload of a journaled grain's state for an event, as Orleans does with dynamic binding.</summary>
 internal static class ApplyMethods
 {
     public static IEnumerable<Type> EventTypesOf(Type state) => MethodsOf(state).Select(EventTypeOf);

@@ -2,9 +2,7 @@ using System.Diagnostics;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>
-/// What grain calls have cost one replica. Only operators see these figures, and no result uses them.
-/// </summary>
+/// <summary>What grain calls have cost one replica. Only operators see these figures, and no result uses them.</summary>
 /// <param name="Ticks">The elapsed time, in the ticks of <see cref="Stopwatch"/>.</param>
 /// <param name="Steps">The work, as <see cref="GrainMeter"/> counts it.</param>
 /// <param name="BytesWritten">The size of the keys and values that were stored, even if that was rolled back.</param>

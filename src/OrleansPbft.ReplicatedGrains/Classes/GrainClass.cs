@@ -113,9 +113,7 @@ internal sealed class GrainClass
                 .Distinct(),
         ];
 
-    /// <summary>
-    /// The name of the grain type in calls, which is also the prefix of the keys under which its grains are stored.
-    /// </summary>
+    /// <summary>The name of the grain type in calls, which is also the prefix of the keys under which its grains are stored.</summary>
     public string Name => Interface.Name;
 
     public Codecs Codecs { get; }
@@ -202,9 +200,7 @@ internal sealed class GrainClass
     /// <summary>True if the class's assembly is woven. Otherwise nothing stops an endless loop.</summary>
     public bool IsCounted => GrainMeter.IsCounted(Type.Assembly);
 
-    /// <summary>
-    /// The codecs of all types that the class stores, takes or returns, each with a member path for error messages.
-    /// </summary>
+    /// <summary>The codecs of all types that the class stores, takes or returns, each with a member path for error messages.</summary>
     public IEnumerable<(string Path, Codec Codec)> Values =>
         Facets
             .Select(facet => (Path: $"{Name}.{facet.Name}", facet.Codec))
@@ -274,9 +270,7 @@ internal sealed class GrainClass
                 : $"{Name} has no index {ErrorText.Abridge(name)}. It has: {string.Join(", ", Indexes.Select(static index => index.Name))}."
         );
 
-    /// <summary>
-    /// True if an <see cref="AllowReadAttribute"/> of the class lets the client read this kind of data.
-    /// </summary>
+    /// <summary>True if an <see cref="AllowReadAttribute"/> of the class lets the client read this kind of data.</summary>
     /// <param name="client">The client's name and roles; null if the client has no name.</param>
     /// <param name="isOwner">True if the client owns the data. For a grain, ask the <see cref="OwnerStore"/>.</param>
     public bool AllowsRead(GrainData data, ClientInfo? client, bool isOwner) =>

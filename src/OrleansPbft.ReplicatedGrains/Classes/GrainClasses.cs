@@ -66,9 +66,7 @@ internal sealed class GrainClasses
             _all
         );
 
-    /// <summary>
-    /// The names of the grain types whose code runs without limits, because their assembly is not woven.
-    /// </summary>
+    /// <summary>The names of the grain types whose code runs without limits, because their assembly is not woven.</summary>
     public string[] Uncounted => [.. _all.Where(static grain => !grain.IsCounted).Select(static grain => grain.Name)];
 
     /// <summary>Finds a class by the name of its interface, or of a base interface that no other class has.</summary>

@@ -3,9 +3,7 @@ using System.Linq.Expressions;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>A property with an <see cref="IndexedAttribute"/>.</summary>
-/// <remarks>
-/// An <em>index term</em> is the ordered encoding of the property's value. No term is a prefix of another.
-/// </remarks>
+/// <remarks>An <em>index term</em> is the ordered encoding of the property's value. No term is a prefix of another.</remarks>
 internal sealed class GrainIndex(GrainClass grain, PropertyInfo property)
 {
     /// <summary>The longest part in a query. A term keeps one character more, which decides every comparison with it.</summary>

@@ -24,9 +24,7 @@ internal sealed class KnownTypes(GrainClass grain)
     public IEnumerable<Type> OfApplication =>
         Assemblies.Where(static assembly => !TypeNames.IsOfPlatform(assembly)).SelectMany(LoadTypes);
 
-    /// <summary>
-    /// A type's <c>[Alias]</c>, or else its full name with its type arguments, and without assemblies.
-    /// </summary>
+    /// <summary>A type's <c>[Alias]</c>, or else its full name with its type arguments, and without assemblies.</summary>
     public static string NameOf(Type type) => (type.IsGenericType ? null : TypeNames.AliasOf(type)) ?? type.ToString();
 
     /// <summary>The <see cref="NameOf"/> of a generic type without anonymous parts; otherwise null.</summary>

@@ -1,8 +1,6 @@
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>
-/// Lets clients and ordinary Orleans grains subscribe to the streams on which replicated grains publish.
-/// </summary>
+/// <summary>Lets clients and ordinary Orleans grains subscribe to the streams on which replicated grains publish.</summary>
 /// <param name="connect">Gets the client that signs the reads.</param>
 /// <param name="services">The services of a silo or an Orleans client; null for a client without Orleans.</param>
 internal sealed partial class ClientStreamProvider(Func<Task<IPbftClient>> connect, IServiceProvider? services)
@@ -191,9 +189,7 @@ internal sealed partial class ClientStreamProvider(Func<Task<IPbftClient>> conne
             return _ended.CancelAsync();
         }
 
-        /// <summary>
-        /// Subscribes again with a new observer. Without a token, delivery continues after the last handled item.
-        /// </summary>
+        /// <summary>Subscribes again with a new observer. Without a token, delivery continues after the last handled item.</summary>
         public override async Task<StreamSubscriptionHandle<T>> ResumeAsync(
             IAsyncObserver<T> observer,
             StreamSequenceToken? token = null

@@ -30,9 +30,7 @@ public static class ArgumentFilters
             _ => comparison,
         };
 
-    /// <summary>
-    /// Gives every NaN the same bits. Its sign depends on the processor, and on how the JIT optimizes.
-    /// </summary>
+    /// <summary>Gives every NaN the same bits. Its sign depends on the processor, and on how the JIT optimizes.</summary>
     public static double CanonicalNaN(double value) =>
         double.IsNaN(value) && GrainMeter.IsReplicated ? double.NaN : value;
 
@@ -100,9 +98,7 @@ public static class ArgumentFilters
         }
     }
 
-    /// <summary>
-    /// Replaces a file URI or a file path with an invalid URI, because operating systems parse them differently.
-    /// </summary>
+    /// <summary>Replaces a file URI or a file path with an invalid URI, because operating systems parse them differently.</summary>
     public static string? Portable(string? uri, UriKind kind)
     {
         if (uri is null || !GrainMeter.IsReplicated)
@@ -129,9 +125,7 @@ public static class ArgumentFilters
             Fails(message);
     }
 
-    /// <summary>
-    /// Ends the call if an assertion fails, for an assertion whose message is not available as a string.
-    /// </summary>
+    /// <summary>Ends the call if an assertion fails, for an assertion whose message is not available as a string.</summary>
     public static void Holds(bool condition) => Holds(condition, null);
 
     /// <summary>Ends the call before <see cref="System.Diagnostics.Debug.Fail(string)"/> can end the process.</summary>
@@ -163,15 +157,11 @@ public static class ArgumentFilters
             GrainMeter.Refuse("The call asked for the result of a task that has not completed. Use await.");
     }
 
-    /// <summary>
-    /// Overrides <c>ConfigureAwait(false)</c>, which could move the rest of a grain call to the thread pool.
-    /// </summary>
+    /// <summary>Overrides <c>ConfigureAwait(false)</c>, which could move the rest of a grain call to the thread pool.</summary>
     public static bool KeepContext(bool continueOnCapturedContext) =>
         continueOnCapturedContext || GrainMeter.IsReplicated;
 
-    /// <summary>
-    /// Wraps a logger so that a replica's log level cannot change a call's result or its metered cost.
-    /// </summary>
+    /// <summary>Wraps a logger so that a replica's log level cannot change a call's result or its metered cost.</summary>
     public static ILogger? AlwaysEnabled(ILogger? logger) =>
         logger is null or AlwaysEnabledLogger || !GrainMeter.IsReplicated ? logger : new AlwaysEnabledLogger(logger);
 }

@@ -63,9 +63,7 @@ public static class Costs
     public static IEnumerable<T>? Insert<T>(IEnumerable<T>? source, long elementBytes) =>
         Keep(source, MemorySize.InNode(elementBytes), MemorySize.InNode(elementBytes));
 
-    /// <summary>
-    /// Charges for adding elements to a hash table, a tree or a linked list, or for reserving capacity.
-    /// </summary>
+    /// <summary>Charges for adding elements to a hash table, a tree or a linked list, or for reserving capacity.</summary>
     public static void Insert(long size, long elementBytes) => Copy(size, MemorySize.InNode(elementBytes));
 
     /// <summary>Charges for adding one element to a hash table, a tree or a linked list.</summary>
@@ -97,9 +95,7 @@ public static class Costs
     /// <summary>Charges for splitting a string.</summary>
     public static void Split(long size) => Copy(size, GrainPrices.BytesPerSplitChar);
 
-    /// <summary>
-    /// Charges for the memory of a padding width or a bit shift. The sign is only a direction, and is ignored.
-    /// </summary>
+    /// <summary>Charges for the memory of a padding width or a bit shift. The sign is only a direction, and is ignored.</summary>
     public static void Pad(long width) => Text(Math.Abs(width));
 
     /// <summary>Charges for the memory of several copies of a text.</summary>
@@ -118,9 +114,7 @@ public static class Costs
     public static void Pairs(long size, long otherSize) =>
         GrainMeter.Charge(size * otherSize / GrainPrices.PairsPerStep);
 
-    /// <summary>
-    /// Charges for a linear search in a collection. Look-ups in sets and dictionaries are not charged.
-    /// </summary>
+    /// <summary>Charges for a linear search in a collection. Look-ups in sets and dictionaries are not charged.</summary>
     public static void Search(object? collection)
     {
         if (CallBudget.Current is null || collection is null or IDictionary)

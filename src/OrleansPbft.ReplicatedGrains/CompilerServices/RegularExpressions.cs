@@ -11,14 +11,10 @@ namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 [Experimental("PBFT903")]
 public static class RegularExpressions
 {
-    /// <summary>
-    /// Charges for parsing a pattern. .NET caches only 15 patterns, so the price assumes a cache miss.
-    /// </summary>
+    /// <summary>Charges for parsing a pattern. .NET caches only 15 patterns, so the price assumes a cache miss.</summary>
     public static void ParsePattern(long size) => GrainMeter.Charge(GrainPrices.StepsPerRegexPatternChar * size);
 
-    /// <summary>
-    /// Charges for a vectorized search through the rest of the input, in a generated regular expression.
-    /// </summary>
+    /// <summary>Charges for a vectorized search through the rest of the input, in a generated regular expression.</summary>
     public static void SearchAhead(long size) => Costs.Pairs(size, 1);
 
     /// <summary>Charges for finding one match in an input of this length.</summary>

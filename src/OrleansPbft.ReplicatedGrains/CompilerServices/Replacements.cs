@@ -33,9 +33,7 @@ public static partial class Replacements
         ref StringBuilder.AppendInterpolatedStringHandler handler
     ) => AppendLine(builder);
 
-    /// <summary>
-    /// Replaces <see cref="MemberInfo.Name"/>, which for a grain reference differs between processes.
-    /// </summary>
+    /// <summary>Replaces <see cref="MemberInfo.Name"/>, which for a grain reference differs between processes.</summary>
     public static string TypeName(MemberInfo member) =>
         (member is Type type && GrainMeter.IsReplicated ? TypeNames.Visible(type) : member).Name;
 
@@ -102,15 +100,11 @@ public static partial class Replacements
             ? OrdinalComparer<object>.Instance.Compare(left, right)
             : left.CompareTo(right);
 
-    /// <summary>
-    /// Replaces Enumerable.Min with a selector, which has no overload that accepts an ordinal comparer.
-    /// </summary>
+    /// <summary>Replaces Enumerable.Min with a selector, which has no overload that accepts an ordinal comparer.</summary>
     public static TResult? Min<TSource, TResult>(IEnumerable<TSource> source, Func<TSource, TResult> selector) =>
         source.Select(selector).Min(ArgumentFilters.Ordinal<TResult>(null));
 
-    /// <summary>
-    /// Replaces Enumerable.Max with a selector, which has no overload that accepts an ordinal comparer.
-    /// </summary>
+    /// <summary>Replaces Enumerable.Max with a selector, which has no overload that accepts an ordinal comparer.</summary>
     public static TResult? Max<TSource, TResult>(IEnumerable<TSource> source, Func<TSource, TResult> selector) =>
         source.Select(selector).Max(ArgumentFilters.Ordinal<TResult>(null));
 

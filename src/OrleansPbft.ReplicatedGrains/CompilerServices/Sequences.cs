@@ -25,9 +25,7 @@ public static class Sequences
     public static IEnumerable<T>? WalkUnlessList<T>(IEnumerable<T>? source) =>
         source is IList<T> ? source : Walk(source);
 
-    /// <summary>
-    /// Meters a sequence unless it is a collection, whose own members .NET calls without enumerating.
-    /// </summary>
+    /// <summary>Meters a sequence unless it is a collection, whose own members .NET calls without enumerating.</summary>
     public static IEnumerable<T>? WalkUnlessCollection<T>(IEnumerable<T>? source) =>
         source is ICollection<T> ? source : Walk(source);
 

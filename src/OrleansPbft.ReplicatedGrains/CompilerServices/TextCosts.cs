@@ -93,9 +93,7 @@ public static class TextCosts
         return text;
     }
 
-    /// <summary>
-    /// Charges for applying a format such as "D8". Each number in the format is assumed to be a width.
-    /// </summary>
+    /// <summary>Charges for applying a format such as "D8". Each number in the format is assumed to be a width.</summary>
     public static void Format<T>(string? format, T value)
     {
         if (CallBudget.Current is not null)

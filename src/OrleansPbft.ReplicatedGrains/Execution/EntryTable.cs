@@ -205,9 +205,7 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
         }
     }
 
-    /// <summary>
-    /// Charges for an access, and returns the entry's key in the replicated state; null if the collection is empty.
-    /// </summary>
+    /// <summary>Charges for an access, and returns the entry's key in the replicated state; null if the collection is empty.</summary>
     private string? Locate(string key)
     {
         if (key.Length > MaxKeyChars)

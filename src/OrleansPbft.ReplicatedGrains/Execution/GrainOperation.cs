@@ -39,17 +39,13 @@ internal sealed class GrainOperation(OperationContext context)
 
     public OperationNotes Notes => new(Effects, _topics ?? (IReadOnlyCollection<string>)[], Context.Member, Refund);
 
-    /// <summary>
-    /// Traces of the first 100 calls, in the order in which they began. Only operators see the traces.
-    /// </summary>
+    /// <summary>Traces of the first 100 calls, in the order in which they began. Only operators see the traces.</summary>
     public List<GrainCallTrace> Calls { get; } = [];
 
     /// <summary>The first failure of a call between grains, which the calling grain may have caught or ignored.</summary>
     public (string Call, Exception Failure)? NestedFailure { get; set; }
 
-    /// <summary>
-    /// Returns a new position in the cluster-wide order of events, for the next event or one-way call.
-    /// </summary>
+    /// <summary>Returns a new position in the cluster-wide order of events, for the next event or one-way call.</summary>
     /// <remarks>
     /// A cluster that was restored or recovered reuses the sequence numbers of its lost batches, and cannot always know
     /// that. So the indexes of an operation begin at a pseudo-random number from its batch's digest, much like the

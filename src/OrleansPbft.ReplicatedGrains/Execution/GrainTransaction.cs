@@ -222,9 +222,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IValueContext, IDispo
     public static OperationRejectedException CallEnded() =>
         new("The call is over. A replicated grain must not keep running in the background.");
 
-    /// <summary>
-    /// Makes the transaction run on behalf of a user of the calling client. Null means the client itself.
-    /// </summary>
+    /// <summary>Makes the transaction run on behalf of a user of the calling client. Null means the client itself.</summary>
     /// <inheritdoc cref="ClientDirectory.Admit"/>
     public void SignIn(GrainUser? user) =>
         (User, _claimedUser) = (user is null ? null : Clients.Admit(Caller!.Value, ClientInfo?.Users, user), user);

@@ -43,9 +43,7 @@ internal abstract class Invocation(GrainClass grain, GrainPath path, string name
     public override string ToString() => $"{Path.Name}.{Name}";
 }
 
-/// <summary>
-/// A call of a method that is in no grain interface: a reminder, an item of a stream, or an outbox callback.
-/// </summary>
+/// <summary>A call of a method that is in no grain interface: a reminder, an item of a stream, or an outbox callback.</summary>
 internal sealed class CallbackInvocation(
     GrainClass grain,
     GrainPath path,

@@ -47,9 +47,7 @@ internal static class OrderedKey
     /// <summary>Keeps the order of encoded parts, and frees the empty text for null, which so sorts first.</summary>
     public static string AfterNull(string part) => part is [] or ['\0', ..] ? '\0' + part : part;
 
-    /// <summary>
-    /// Encodes an integer. All integer types share this encoding, so that an upgrade can widen the type of a key.
-    /// </summary>
+    /// <summary>Encodes an integer. All integer types share this encoding, so that an upgrade can widen the type of a key.</summary>
     public static string Encode(Int128 number) =>
         (number - long.MinValue).ToString("x17", CultureInfo.InvariantCulture);
 

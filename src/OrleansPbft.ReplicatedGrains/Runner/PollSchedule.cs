@@ -1,8 +1,6 @@
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>
-/// Decides when a silo sends a <em>scheduler poll</em>, the request that runs due <see cref="ScheduledWork"/>.
-/// </summary>
+/// <summary>Decides when a silo sends a <em>scheduler poll</em>, the request that runs due <see cref="ScheduledWork"/>.</summary>
 /// <remarks>
 /// The primary's silo polls as soon as work is due. The replicas replace a primary that is down, so no work waits for
 /// a silo that is gone. The other silos stand by for a faulty primary, and poll only when the polls have stopped.
@@ -28,9 +26,7 @@ internal sealed class PollSchedule(WorkClock clock)
     /// How long scheduled work must pause, because it has exceeded its share of the replicas' time. The replicas would
     /// charge an earlier poll to the silo's client key, and so throttle the silo's other calls.
     /// </param>
-    /// <returns>
-    /// How long to wait before asking again, or zero to poll now. The task ends when the scheduled work changes.
-    /// </returns>
+    /// <returns>How long to wait before asking again, or zero to poll now. The task ends when the scheduled work changes.</returns>
     public (TimeSpan Wait, Task Changed) Next(DateTimeOffset now, int rank, TimeSpan throttled)
     {
         var (due, changed) = clock.Next;

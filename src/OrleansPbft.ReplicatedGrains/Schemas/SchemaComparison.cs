@@ -44,9 +44,7 @@ internal sealed partial class SchemaComparison
     public List<string> Conflicts { get; } = [];
 
     /// <summary>The first conflict for which the calls of the class must fail; null if there is none.</summary>
-    /// <remarks>
-    /// Kept results and the callers' tuples are no such reason, because no grain would misread what is stored.
-    /// </remarks>
+    /// <remarks>Kept results and the callers' tuples are no such reason, because no grain would misread what is stored.</remarks>
     public string? BlockingConflict { get; private set; }
 
     /// <summary>

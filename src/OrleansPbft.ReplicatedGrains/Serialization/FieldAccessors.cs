@@ -1,8 +1,6 @@
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>
-/// Compiled methods that pass the fields of a type to their codecs. Each is compiled at its first use. Thread-safe.
-/// </summary>
+/// <summary>Compiled methods that pass the fields of a type to their codecs. Each is compiled at its first use. Thread-safe.</summary>
 /// <remarks>The methods are emitted as IL, because an expression tree cannot assign a read-only field.</remarks>
 /// <param name="codecs">The codec of each member. The array is argument 0 of every method.</param>
 internal sealed class FieldAccessors<T>(TypeMember[] members, Codec[] codecs)
@@ -120,9 +118,7 @@ internal sealed class FieldAccessors<T>(TypeMember[] members, Codec[] codecs)
         return method.CreateDelegate<TDelegate>(codecs);
     }
 
-    /// <summary>
-    /// The cast to the sealed class lets the JIT compiler call or inline the codec's methods directly.
-    /// </summary>
+    /// <summary>The cast to the sealed class lets the JIT compiler call or inline the codec's methods directly.</summary>
     private void LoadCodec(ILGenerator il, int index)
     {
         il.Emit(OpCodes.Ldarg_0);

@@ -68,9 +68,7 @@ internal abstract class MemberSet
     /// <summary>The keys of the members in UTF-8.</summary>
     protected byte[][] KeysFor(ValueUse use) => _keys[(int)use] ??= EncodeKeys(use);
 
-    /// <summary>
-    /// Finds the member of a key that is not the expected one. The index is negative if the value is skipped.
-    /// </summary>
+    /// <summary>Finds the member of a key that is not the expected one. The index is negative if the value is skipped.</summary>
     protected int Find(ref ValueDecoder decoder, ReadOnlySpan<byte> key, bool isDerived)
     {
         var name = RecordCodec.ToText(key);
@@ -218,9 +216,7 @@ internal sealed class MemberSet<T>(IEnumerable<TypeMember> members, Codecs codec
         return isRead;
     }
 
-    /// <summary>
-    /// Gives the fields of <paramref name="copy"/> copies of the values in <paramref name="original"/>.
-    /// </summary>
+    /// <summary>Gives the fields of <paramref name="copy"/> copies of the values in <paramref name="original"/>.</summary>
     public T? Copy(ref ValueCopier copier, T original, T copy, long bytes)
     {
         if (!copier.TryEnter(bytes))

@@ -82,9 +82,7 @@ internal sealed class IntegerCodec<T> : NumberCodec<T>
         T.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out value);
 }
 
-/// <summary>
-/// The shortest digits that give the same number. Processors differ in the bits of NaN, but not in these.
-/// </summary>
+/// <summary>The shortest digits that give the same number. Processors differ in the bits of NaN, but not in these.</summary>
 internal sealed class FloatCodec<T> : NumberCodec<T>
     where T : struct, IFloatingPointIeee754<T>
 {

@@ -41,9 +41,7 @@ internal sealed class ObjectOwners
             IsWritable.EnsureCapacity(IsWritable.Count + objects);
     }
 
-    /// <summary>
-    /// Records a reference. Returns false if a change through it would be visible through an earlier one.
-    /// </summary>
+    /// <summary>Records a reference. Returns false if a change through it would be visible through an earlier one.</summary>
     public bool TryAdd(object value, bool isWritable) =>
         IsWritable.TryAdd(value, isWritable) || !(isWritable || IsWritable[value]);
 }

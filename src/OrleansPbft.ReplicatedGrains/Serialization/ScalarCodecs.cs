@@ -23,9 +23,7 @@ internal abstract class ScalarCodec<T> : Codec<T>
             : throw Mismatch();
     }
 
-    /// <summary>
-    /// By default only a snapshot shares the value, because writing or reading might refuse the value.
-    /// </summary>
+    /// <summary>By default only a snapshot shares the value, because writing or reading might refuse the value.</summary>
     public override T? Copy(ref ValueCopier copier, T? value) =>
         copier.IsSnapshot || value is null ? value : copier.GiveUp<T>();
 

@@ -15,9 +15,7 @@ internal interface IUnionCodec : IObjectCodec
     object Close(object value);
 }
 
-/// <summary>
-/// A union, as in <c>{"$type":"Cat","cat":{…}}</c>, or as null if it holds nothing. No constructor or getter runs.
-/// </summary>
+/// <summary>A union, as in <c>{"$type":"Cat","cat":{…}}</c>, or as null if it holds nothing. No constructor or getter runs.</summary>
 /// <remarks>
 /// Schemas, histories and OpenAPI see an abstract class, with a <see cref="CaseHolder{TUnion, TCase}"/> as the derived
 /// class of each case.

@@ -7,9 +7,7 @@ namespace OrleansPbft.ReplicatedGrains;
 [SuppressMessage("Design", "CA1001", Justification = "A reader of a span has nothing to dispose.")]
 internal ref struct ValueDecoder(ValueReader reader, ReadOnlyMemory<byte> bytes, ValueUse use)
 {
-    /// <summary>
-    /// Memory is charged in portions, because finding the call's budget takes as long as reading a value.
-    /// </summary>
+    /// <summary>Memory is charged in portions, because finding the call's budget takes as long as reading a value.</summary>
     private const int MaxUnchargedBytes = 16 << 10;
 
     public ReadOnlySpanReadBuffer Pack = new(bytes.Span);

@@ -1,8 +1,6 @@
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>
-/// What a value is encoded for. That decides the keys of members with an <c>[Id]</c>, and the limits.
-/// </summary>
+/// <summary>What a value is encoded for. That decides the keys of members with an <c>[Id]</c>, and the limits.</summary>
 internal enum ValueUse
 {
     /// <summary>An argument or a result on its way to or from JSON. The keys are names.</summary>
@@ -59,9 +57,7 @@ internal ref struct ValueEncoder(MessagePackBuffer buffer, ValueUse use, ObjectO
     /// </summary>
     public bool ReadingRunsCode { get; set; }
 
-    /// <summary>
-    /// How many of the enclosing values have a type with <c>[Immutable]</c>. Their parts may be shared.
-    /// </summary>
+    /// <summary>How many of the enclosing values have a type with <c>[Immutable]</c>. Their parts may be shared.</summary>
     public int ImmutableDepth { get; set; }
 
     private MessagePackBuffer Buffer { get; } = buffer;

@@ -1,8 +1,6 @@
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>
-/// Decides whether a copy of a value, such as the one that is read back from a state, equals the original.
-/// </summary>
+/// <summary>Decides whether a copy of a value, such as the one that is read back from a state, equals the original.</summary>
 internal static class ValueEquality
 {
     /// <summary>False if the type is compared by reference, or is a record or struct with a member that is.</summary>

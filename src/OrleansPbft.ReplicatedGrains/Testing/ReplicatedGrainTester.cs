@@ -61,9 +61,7 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
         set => _time = value;
     }
 
-    /// <summary>
-    /// The client that the grains see as the caller. The default is a client without a name or roles.
-    /// </summary>
+    /// <summary>The client that the grains see as the caller. The default is a client without a name or roles.</summary>
     public ClientId Client { get; set; } = new(1);
 
     /// <summary>

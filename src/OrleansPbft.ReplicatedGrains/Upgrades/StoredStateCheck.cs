@@ -1,8 +1,6 @@
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>
-/// Checks that the current grain classes can read, without loss, the data that another version has stored.
-/// </summary>
+/// <summary>Checks that the current grain classes can read, without loss, the data that another version has stored.</summary>
 /// <param name="options">The cluster's options; null for the defaults.</param>
 internal sealed class StoredStateCheck(
     GrainTransaction transaction,
@@ -93,9 +91,7 @@ internal sealed class StoredStateCheck(
                 $"The removal {RemovedTypes.NameOf(grain.Name)} is approved, and its rows are not all deleted yet. Try again when they are, or give the new grain type another name.";
     }
 
-    /// <summary>
-    /// Describes the data of a grain's record that the current classes would lose; null if they would lose nothing.
-    /// </summary>
+    /// <summary>Describes the data of a grain's record that the current classes would lose; null if they would lose nothing.</summary>
     public string? FindLoss(GrainPath path, GrainRecord record, bool readsEntries) =>
         FindLoss(path, grain => FindLoss(grain, path, record, readsEntries));
 

@@ -36,9 +36,7 @@ internal static class ConfigFolder
     /// </summary>
     public const string ClientKey = "client.pem";
 
-    /// <summary>
-    /// The optional file with the operators' tokens for the HTTP API. It is used if no setting gives a token.
-    /// </summary>
+    /// <summary>The optional file with the operators' tokens for the HTTP API. It is used if no setting gives a token.</summary>
     public const string Token = "token";
 
     /// <summary>Like <see cref="Token"/>, for the token that reaches only grains.</summary>

@@ -14,9 +14,7 @@ internal static partial class FileSync
     private const int InvalidFunctionWindows = unchecked((int)0x80070001);
     private const FileOptions BackupSemantics = (FileOptions)0x02000000; // lets Windows open a directory
 
-    /// <summary>
-    /// Writes a private file, and makes it durable. A crash leaves either the old file or the new file.
-    /// </summary>
+    /// <summary>Writes a private file, and makes it durable. A crash leaves either the old file or the new file.</summary>
     public static void Replace(string path, Action<Stream> write) =>
         Replace(path, write, static unfinished => PrivateFiles.Create(unfinished));
 
@@ -77,9 +75,7 @@ internal static partial class FileSync
             ? new(descriptor, ownsHandle: true)
             : throw Failure(path, "open");
 
-    /// <summary>
-    /// Creates a hard link to a file, unless the new name exists. Concurrent calls never replace a file.
-    /// </summary>
+    /// <summary>Creates a hard link to a file, unless the new name exists. Concurrent calls never replace a file.</summary>
     /// <returns>False if the name exists, or if the system or the file system has no such call.</returns>
     public static bool TryLink(string path, string newPath) => !OperatingSystem.IsWindows() && Link(path, newPath) == 0;
 

@@ -51,9 +51,7 @@ internal static partial class SecretFile
             _ => false,
         };
 
-    /// <summary>
-    /// Returns true if root owns the file. This calls libc, because .NET has no API for a file's owner on Linux.
-    /// </summary>
+    /// <summary>Returns true if root owns the file. This calls libc, because .NET has no API for a file's owner on Linux.</summary>
     private static bool IsOwnedByRoot(SafeFileHandle file)
     {
         try

@@ -2,9 +2,7 @@ namespace OrleansPbft.Security;
 
 /// <summary>Keeps a few imported copies of one key. Each copy serves one thread at a time, because .NET does
 /// not promise that its key objects are thread-safe.</summary>
-/// <remarks>
-/// It works without locks. When all copies are in use, one more is imported, and disposed afterwards.
-/// </remarks>
+/// <remarks>It works without locks. When all copies are in use, one more is imported, and disposed afterwards.</remarks>
 internal sealed class KeyPool<TKey>(Func<TKey> import, int kept) : IDisposable
     where TKey : class, IDisposable
 {

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Security;
 
-/// <summary>
-/// The public keys of the n replicas of one epoch, in the order of their ids. The epoch's id is computed from them.
-/// </summary>
+/// <summary>The public keys of the n replicas of one epoch, in the order of their ids. The epoch's id is computed from them.</summary>
 internal sealed class Membership
 {
     /// <summary>Describes a cluster.</summary>

@@ -83,9 +83,7 @@ internal readonly record struct PublicKey
         return bytes;
     }
 
-    /// <summary>
-    /// Returns true if the key is a canonically encoded point of the curve. Only such a key can verify signatures.
-    /// </summary>
+    /// <summary>Returns true if the key is a canonically encoded point of the curve. Only such a key can verify signatures.</summary>
     internal bool IsValid()
     {
         Span<byte> bytes = stackalloc byte[Bytes];

@@ -29,9 +29,7 @@ internal static class TlsPolicy
 
     private static readonly CipherSuitesPolicy? PinnedCipherSuites = CreateCipherSuites();
 
-    /// <summary>
-    /// Prepares this side's certificate for handshakes. That takes a millisecond, so cache the result.
-    /// </summary>
+    /// <summary>Prepares this side's certificate for handshakes. That takes a millisecond, so cache the result.</summary>
     public static SslStreamCertificateContext CreateContext(X509Certificate2 own) =>
         SslStreamCertificateContext.Create(own, additionalCertificates: null, offline: true);
 
@@ -73,9 +71,7 @@ internal static class TlsPolicy
         return options;
     }
 
-    /// <summary>
-    /// Configures a connection whose peer is authenticated by a pinned key instead of a certificate authority.
-    /// </summary>
+    /// <summary>Configures a connection whose peer is authenticated by a pinned key instead of a certificate authority.</summary>
     public static void ApplyPinned(SslServerAuthenticationOptions options)
     {
         options.EnabledSslProtocols = PinnedProtocols;

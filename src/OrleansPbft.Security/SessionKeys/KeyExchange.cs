@@ -1,8 +1,6 @@
 namespace OrleansPbft.Security;
 
-/// <summary>
-/// Announces this party's session key in signed SESSION-KEY messages, and accepts those of others. Not thread-safe.
-/// </summary>
+/// <summary>Announces this party's session key in signed SESSION-KEY messages, and accepts those of others. Not thread-safe.</summary>
 /// <remarks>
 /// <para>The exchange repairs itself. A party that lacks a peer's key, or receives a MAC under an unknown key,
 /// announces its own key and asks for the peer's key. Such announcements are rate-limited.</para>
@@ -90,9 +88,7 @@ internal sealed class KeyExchange(
             Announce(peer, asks: true, now);
     }
 
-    /// <summary>
-    /// Announces our session key. If <paramref name="asks"/> is true, the peer answers with its own key.
-    /// </summary>
+    /// <summary>Announces our session key. If <paramref name="asks"/> is true, the peer answers with its own key.</summary>
     public void Announce(SessionPeer peer, bool asks, long now)
     {
         if (Sink is null)

@@ -17,9 +17,7 @@ internal sealed class OwnSessionKey(long generation, ECDiffieHellman secret, lon
 
     public long CreatedAt { get; } = createdAt;
 
-    /// <summary>
-    /// When the key expires, by the monotonic clock. The time is set when a newer key replaces this key.
-    /// </summary>
+    /// <summary>When the key expires, by the monotonic clock. The time is set when a newer key replaces this key.</summary>
     public long EndsAt { get; set; } = long.MaxValue;
 
     /// <summary>

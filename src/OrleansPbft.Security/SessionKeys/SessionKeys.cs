@@ -102,14 +102,10 @@ internal sealed class SessionKeys : IDisposable
             _exchange.Sink = sink;
     }
 
-    /// <summary>
-    /// Announces the current key to all replicas, and asks for their keys. Call it when a replica starts.
-    /// </summary>
+    /// <summary>Announces the current key to all replicas, and asks for their keys. Call it when a replica starts.</summary>
     public void Announce() => Announce(ReplicaSet.FirstN(_replicas));
 
-    /// <summary>
-    /// Announces the current key to some replicas, and asks for their keys. Call it after connecting to them.
-    /// </summary>
+    /// <summary>Announces the current key to some replicas, and asks for their keys. Call it after connecting to them.</summary>
     public void Announce(ReplicaSet to)
     {
         using var scope = new Scope(this);
@@ -124,9 +120,7 @@ internal sealed class SessionKeys : IDisposable
     /// Checks the announcement of a session key before its signature is verified. Most announcements repeat a known
     /// key, and need no costly verification.
     /// </summary>
-    /// <remarks>
-    /// If <paramref name="isNew"/> is true, verify the signature, and then call <see cref="Accept"/>.
-    /// </remarks>
+    /// <remarks>If <paramref name="isNew"/> is true, verify the signature, and then call <see cref="Accept"/>.</remarks>
     internal RejectReason Screen(in SessionParty from, in KeyAnnouncement announced, out bool isNew)
     {
         isNew = false;

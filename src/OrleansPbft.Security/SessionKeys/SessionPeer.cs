@@ -22,9 +22,7 @@ internal sealed class SessionPeer(SessionParty party, int maxKeys, TokenBucket b
     /// <summary>The party's newest session key; null if none is known.</summary>
     public PeerSessionKey? Newest => _keys.Count == 0 ? null : _keys[^1];
 
-    /// <summary>
-    /// Returns the party's session key of this generation; null if the key is unknown or has expired.
-    /// </summary>
+    /// <summary>Returns the party's session key of this generation; null if the key is unknown or has expired.</summary>
     public PeerSessionKey? Find(long generation, long now)
     {
         foreach (var key in _keys)

@@ -257,9 +257,7 @@ internal static class GrainsApi
         return next(invocation);
     }
 
-    /// <summary>
-    /// Handles the per-method routes that <see cref="GrainOperations"/> adds to the OpenAPI document.
-    /// </summary>
+    /// <summary>Handles the per-method routes that <see cref="GrainOperations"/> adds to the OpenAPI document.</summary>
     private static Task<IResult> CallByNameAsync(
         string grain,
         string method,

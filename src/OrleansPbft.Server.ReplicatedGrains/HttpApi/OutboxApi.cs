@@ -1,8 +1,6 @@
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// <c>/v1/outbox</c>: lets a silo's operator list and end the outbox requests that wait for the silo's member.
-/// </summary>
+/// <summary><c>/v1/outbox</c>: lets a silo's operator list and end the outbox requests that wait for the silo's member.</summary>
 internal static class OutboxApi
 {
     public static void MapOutboxApi(this IEndpointRouteBuilder endpoints)

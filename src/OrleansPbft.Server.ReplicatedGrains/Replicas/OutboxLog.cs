@@ -3,9 +3,7 @@ namespace OrleansPbft.Server;
 /// <summary>The log messages of the <see cref="OutboxWorker"/>.</summary>
 internal static partial class OutboxLog
 {
-    /// <summary>
-    /// An attempt at an outbox request has failed. Each handler logs three entries, and then one every 10 s.
-    /// </summary>
+    /// <summary>An attempt at an outbox request has failed. Each handler logs three entries, and then one every 10 s.</summary>
     [LoggerMessage(
         1410,
         LogLevel.Warning,
@@ -31,9 +29,7 @@ internal static partial class OutboxLog
     )]
     public static partial void OutboxAnswerLate(this ILogger log, string request, Guid id);
 
-    /// <summary>
-    /// A handler has succeeded, but its answer cannot be delivered. The grain receives <c>AnswerUnusable</c>.
-    /// </summary>
+    /// <summary>A handler has succeeded, but its answer cannot be delivered. The grain receives <c>AnswerUnusable</c>.</summary>
     [LoggerMessage(
         1412,
         LogLevel.Warning,

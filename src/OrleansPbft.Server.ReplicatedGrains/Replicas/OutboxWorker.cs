@@ -365,9 +365,7 @@ internal sealed class OutboxWorker(
         public SemaphoreSlim Running { get; } = new(MaxAttemptsAtOnce);
     }
 
-    /// <summary>
-    /// The work on one request for one member. Thousands of requests may wait, so their data is not kept here.
-    /// </summary>
+    /// <summary>The work on one request for one member. Thousands of requests may wait, so their data is not kept here.</summary>
     /// <param name="isForAll">True if all members were asked, so that other members may answer first.</param>
     [SuppressMessage("Design", "CA1001", Justification = "The token source has neither a timer nor a wait handle.")]
     private sealed class OutboxJob(Guid id, string name, string member, bool isForAll)

@@ -215,9 +215,7 @@ internal sealed partial class AssemblyDigest : IDisposable
 
     private IEnumerable<int> Rows(TableIndex table) => Enumerable.Range(1, _metadata.GetTableRowCount(table));
 
-    /// <summary>
-    /// Adds strings and blobs by their contents, because their places in the heaps move. Adds rows by their tokens.
-    /// </summary>
+    /// <summary>Adds strings and blobs by their contents, because their places in the heaps move. Adds rows by their tokens.</summary>
     private void Add(params ReadOnlySpan<Handle> handles)
     {
         foreach (var handle in handles)

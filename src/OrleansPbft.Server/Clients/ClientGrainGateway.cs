@@ -34,9 +34,7 @@ internal sealed class RelayLimits
 }
 
 /// <summary>Joins one connection of the client port with its <see cref="ClientGrain"/>.</summary>
-/// <remarks>
-/// The first authenticated request activates the grain, so a connection without such a request costs no activation.
-/// </remarks>
+/// <remarks>The first authenticated request activates the grain, so a connection without such a request costs no activation.</remarks>
 internal sealed class RelayedConnection(ClientGrainGateway gateway, IReplyReceiver socket) : IClientLink, IReplySink
 {
     /// <summary>The approximate memory that a queued grain call takes, excluding the request's bytes.</summary>

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// Connects the clients inside a silo with the replicas: by grain calls, or over TLS in a federation.
-/// </summary>
+/// <summary>Connects the clients inside a silo with the replicas: by grain calls, or over TLS in a federation.</summary>
 /// <remarks>
 /// A federation may admit only listed client keys. So all clients inside a federation's silo sign with the client key
 /// in the silo's configuration folder, and the <c>key</c> parameters are ignored.

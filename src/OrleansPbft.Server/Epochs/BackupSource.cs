@@ -1,8 +1,6 @@
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// A backup of the state at a stable checkpoint. The state stays readable until the lease is disposed of.
-/// </summary>
+/// <summary>A backup of the state at a stable checkpoint. The state stays readable until the lease is disposed of.</summary>
 /// <param name="Pieces">The bytes of the backup file.</param>
 /// <param name="Missing">
 /// How many batches the backup lags behind what the cluster had executed when the backup was requested; null if the
@@ -15,9 +13,7 @@ internal sealed record BackupDownload(
     long? Missing
 );
 
-/// <summary>
-/// Makes backups of the state of this silo's replica, and determines how far each backup lags behind the cluster.
-/// </summary>
+/// <summary>Makes backups of the state of this silo's replica, and determines how far each backup lags behind the cluster.</summary>
 /// <param name="folder">The member's folder; null in a local cluster.</param>
 internal sealed class BackupSource(
     CurrentEpoch epochs,
@@ -85,9 +81,7 @@ internal sealed class BackupSource(
         );
     }
 
-    /// <summary>
-    /// Writes the bytes of a backup. If the state turns out to be damaged, asks the replica to repair it.
-    /// </summary>
+    /// <summary>Writes the bytes of a backup. If the state turns out to be damaged, asks the replica to repair it.</summary>
     /// <returns>False if the state is damaged. What was written is then incomplete.</returns>
     public async Task<bool> TryWriteAsync(
         BackupDownload backup,

@@ -25,9 +25,7 @@ internal sealed class SiloEpoch(EpochContext cluster, ClusterKind kind, PbftOpti
     /// <summary>The replicas on other silos of the same Orleans cluster.</summary>
     public ImmutableArray<ReplicaId> OnOtherSilos { get; } = [.. kind.CallableIn(cluster).Except(cluster.Hosted)];
 
-    /// <summary>
-    /// This silo's only replica in this epoch; null if the silo runs no replica, and in a local cluster.
-    /// </summary>
+    /// <summary>This silo's only replica in this epoch; null if the silo runs no replica, and in a local cluster.</summary>
     public ReplicaHost? Replica { get; set; }
 
     /// <summary>Cancelled when another epoch has replaced this epoch.</summary>

@@ -59,9 +59,7 @@ internal sealed class ReplicaFolder : IMemberFolder
     /// <summary>The TLS certificate of the member's identity key. It includes the private key.</summary>
     public X509Certificate2 Certificate => _credentials.Certificate;
 
-    /// <summary>
-    /// The URLs of the HTTP API from the folder's settings; null if they have none. Set by <see cref="Configure"/>.
-    /// </summary>
+    /// <summary>The URLs of the HTTP API from the folder's settings; null if they have none. Set by <see cref="Configure"/>.</summary>
     public string? Urls { get; private set; }
 
     /// <summary>The text of the file with the operators' tokens when the process started; null if there was none.</summary>

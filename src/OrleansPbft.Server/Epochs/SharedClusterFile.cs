@@ -18,9 +18,7 @@ internal sealed class SharedClusterFile(string path, TimeProvider time, ILogger<
     /// </summary>
     public EpochManager? Epochs { get; set; }
 
-    /// <summary>
-    /// Returns the newer of the shared file and <paramref name="own"/>, and updates the shared file if it is older.
-    /// </summary>
+    /// <summary>Returns the newer of the shared file and <paramref name="own"/>, and updates the shared file if it is older.</summary>
     public ClusterFile Exchange(ClusterFile own)
     {
         try

@@ -115,9 +115,7 @@ internal sealed class SiloEnvironment : LifecycleService, INodeEnvironment, INod
         return Task.CompletedTask;
     }
 
-    /// <summary>
-    /// Makes a primary resign before it stops, so that its peers need not wait to detect its absence.
-    /// </summary>
+    /// <summary>Makes a primary resign before it stops, so that its peers need not wait to detect its absence.</summary>
     public override async Task StoppingAsync(CancellationToken cancellationToken)
     {
         if (Node.Replica is { } replica && replica.Monitor.Primary == replica.Id)

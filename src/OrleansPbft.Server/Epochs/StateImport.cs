@@ -241,9 +241,7 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
         }
     }
 
-    /// <returns>
-    /// False if the line is skipped, because it belongs to another cluster's ledger or list of clients.
-    /// </returns>
+    /// <returns>False if the line is skipped, because it belongs to another cluster's ledger or list of clients.</returns>
     private bool Write(ExportedEntry line)
     {
         if (

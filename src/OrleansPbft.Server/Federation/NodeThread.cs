@@ -33,9 +33,7 @@ internal sealed class NodeThread(HostClock clock) : IDisposable, IThreadPoolWork
         }
     }
 
-    /// <summary>
-    /// Stops polling, so that the thread pool serves the remaining connections. The replica must have stopped.
-    /// </summary>
+    /// <summary>Stops polling, so that the thread pool serves the remaining connections. The replica must have stopped.</summary>
     public void Dispose() => Poller.Dispose();
 
     void IThreadPoolWorkItem.Execute()

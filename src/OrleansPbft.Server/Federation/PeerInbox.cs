@@ -4,9 +4,7 @@ namespace OrleansPbft.Server;
 /// Passes messages from the peers' links to this silo's replica. Each epoch has a new replica, and a new instance of
 /// this class.
 /// </summary>
-/// <remarks>
-/// The messages bypass the replica grain, because a faulty peer could fill a grain's unbounded queue.
-/// </remarks>
+/// <remarks>The messages bypass the replica grain, because a faulty peer could fill a grain's unbounded queue.</remarks>
 internal sealed class PeerInbox(ReplicaHost replica, SocketPoller? poller) : IPeerInbox
 {
     public SocketPoller? Poller => poller;

@@ -11,9 +11,7 @@ namespace OrleansPbft.Server;
 [Alias("OrleansPbft.IClientGrain")]
 internal interface IClientGrain : IGrainWithStringKey
 {
-    /// <summary>
-    /// Submits operations to be ordered and executed consecutively, with no other operation in between.
-    /// </summary>
+    /// <summary>Submits operations to be ordered and executed consecutively, with no other operation in between.</summary>
     /// <returns>The results on which f + 1 replicas agree.</returns>
     /// <exception cref="PbftException">
     /// No agreed result was obtained. The exception's subclass gives the reason.

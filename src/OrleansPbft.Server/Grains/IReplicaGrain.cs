@@ -31,9 +31,7 @@ internal interface IReplicaGrain : IGrainWithIntegerKey
     [Alias("DeliverAll")]
     Task<bool> DeliverAll(int silo, ImmutableArray<Envelope> envelopes);
 
-    /// <summary>
-    /// Passes replies from another silo's replica to the clients that are connected to this grain's silo.
-    /// </summary>
+    /// <summary>Passes replies from another silo's replica to the clients that are connected to this grain's silo.</summary>
     /// <returns>The ids of the clients that are no longer connected to this silo.</returns>
     [Alias("Answer")]
     Task<ImmutableArray<UInt128>> Answer(ImmutableArray<ClientReply> replies);
@@ -46,9 +44,7 @@ internal interface IReplicaGrain : IGrainWithIntegerKey
     [Alias("GetView")]
     Task<long> GetView();
 
-    /// <summary>
-    /// Gets a copy of this replica's message log: for each sequence number its view, digest, phase and votes.
-    /// </summary>
+    /// <summary>Gets a copy of this replica's message log: for each sequence number its view, digest, phase and votes.</summary>
     /// <exception cref="InvalidOperationException">The silo runs no replica now. The message says why.</exception>
     [Alias("GetLog")]
     Task<MessageLogDocument> GetLog();

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// Logs a warning when replicas stay unavailable or keep becoming unavailable, and logs again when they are back.
-/// </summary>
+/// <summary>Logs a warning when replicas stay unavailable or keep becoming unavailable, and logs again when they are back.</summary>
 internal sealed class AvailabilityLogger(ILogger log)
 {
     /// <summary>

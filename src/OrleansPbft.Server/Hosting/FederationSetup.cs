@@ -37,9 +37,7 @@ internal static class FederationSetup
             );
     }
 
-    /// <summary>
-    /// Listens for peers and clients over TLS, and for the operator at the addresses of the <c>Urls</c> setting.
-    /// </summary>
+    /// <summary>Listens for peers and clients over TLS, and for the operator at the addresses of the <c>Urls</c> setting.</summary>
     public static void ListenForFederation(
         this WebApplicationBuilder builder,
         ReplicaFolder folder,

@@ -10,9 +10,7 @@ namespace OrleansPbft.Server;
 /// </remarks>
 internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, long stateCacheBytes)
 {
-    /// <summary>
-    /// The memory of one session, including its entries in the indexes of <see cref="SessionTable"/>.
-    /// </summary>
+    /// <summary>The memory of one session, including its entries in the indexes of <see cref="SessionTable"/>.</summary>
     public const int SessionBytes = 640;
 
     private const long KiB = 1 << 10;

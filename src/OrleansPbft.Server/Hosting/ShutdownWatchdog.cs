@@ -1,8 +1,6 @@
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// Ends a process that <see cref="PbftHost"/> runs, if its shutdown takes longer than the host's time-out.
-/// </summary>
+/// <summary>Ends a process that <see cref="PbftHost"/> runs, if its shutdown takes longer than the host's time-out.</summary>
 /// <remarks>
 /// At its time-out the host only cancels a token, which a hanging flush or the application's code may ignore. Exiting
 /// at any point is safe, because a replica sends a message only after the records that it relies on are durable.

@@ -291,9 +291,7 @@ internal static class SiloWiring
             );
     }
 
-    /// <summary>
-    /// Suppresses some forty lines, including false warnings, that Orleans and Polly log at each start.
-    /// </summary>
+    /// <summary>Suppresses some forty lines, including false warnings, that Orleans and Polly log at each start.</summary>
     public static ISiloBuilder FilterOrleansLogs(this ISiloBuilder builder) =>
         builder.ConfigureLogging(static logging =>
             logging

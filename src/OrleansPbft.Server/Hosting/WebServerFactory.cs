@@ -1,8 +1,6 @@
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// Creates builders for web servers that share only the replicas, the clock and the log with the application.
-/// </summary>
+/// <summary>Creates builders for web servers that share only the replicas, the clock and the log with the application.</summary>
 internal sealed class WebServerFactory(
     SiloServices silo,
     HealthMonitor health,

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// The properties that every answer of the replicated service has, which say how the replicas agreed on the answer.
-/// </summary>
+/// <summary>The properties that every answer of the replicated service has, which say how the replicas agreed on the answer.</summary>
 internal abstract record Agreed
 {
     /// <summary>The view that the cluster was in.</summary>
@@ -23,14 +21,10 @@ internal abstract record Agreed
     /// </summary>
     public string? Read { get; set; }
 
-    /// <summary>
-    /// The operation's index in the ledger, if the operation was ordered and the cluster keeps a ledger.
-    /// </summary>
+    /// <summary>The operation's index in the ledger, if the operation was ordered and the cluster keeps a ledger.</summary>
     public long? LedgerIndex { get; set; }
 
-    /// <summary>
-    /// A quorum's signed proof that the ledger contains the operation, if such a receipt was requested.
-    /// </summary>
+    /// <summary>A quorum's signed proof that the ledger contains the operation, if such a receipt was requested.</summary>
     public string? Receipt { get; set; }
 
     /// <summary>Why the receipt that was asked for is missing.</summary>
@@ -54,9 +48,7 @@ internal sealed record PutRequest
         set => field = value ?? throw NullInput.Refuse();
     }
 
-    /// <summary>
-    /// Write only if the key-value store's entry for the key has this version. 0: only if the key has no entry.
-    /// </summary>
+    /// <summary>Write only if the key-value store's entry for the key has this version. 0: only if the key has no entry.</summary>
     public long? IfVersion
     {
         get;

@@ -38,9 +38,7 @@ internal sealed class EventStreams(
     );
     private int _streams;
 
-    /// <summary>
-    /// Admits a listener, who must call <see cref="Leave"/> at the end. Returns false if there are too many.
-    /// </summary>
+    /// <summary>Admits a listener, who must call <see cref="Leave"/> at the end. Returns false if there are too many.</summary>
     public bool TryEnter()
     {
         if (Interlocked.Increment(ref _streams) <= http.MaxEventStreams)
@@ -62,9 +60,7 @@ internal sealed class EventStreams(
         );
     }
 
-    /// <summary>
-    /// Sends events to one listener, until the listener leaves or stops reading, the silo stops, or the epoch ends.
-    /// </summary>
+    /// <summary>Sends events to one listener, until the listener leaves or stops reading, the silo stops, or the epoch ends.</summary>
     /// <param name="after">The number of the last protocol event that the listener has received.</param>
     public async Task SendAsync(HttpContext context, long after)
     {

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// <c>/v1/events</c>: lists recent protocol events, such as view changes, as sentences, or streams new events.
-/// </summary>
+/// <summary><c>/v1/events</c>: lists recent protocol events, such as view changes, as sentences, or streams new events.</summary>
 internal static class EventsApi
 {
     private const string EventStream = "text/event-stream";

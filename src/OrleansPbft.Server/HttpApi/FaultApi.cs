@@ -1,8 +1,6 @@
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// <c>/v1/faults</c> and <c>/v1/replicas/{id}/fault</c>: injects faults into replicas, and clears them.
-/// </summary>
+/// <summary><c>/v1/faults</c> and <c>/v1/replicas/{id}/fault</c>: injects faults into replicas, and clears them.</summary>
 /// <remarks>
 /// More than f faulty replicas are allowed, because people want to see a cluster break. The answer then has a warning.
 /// </remarks>

@@ -4,9 +4,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// Adds the HTTP API to the host, with JSON, problem details for every error (RFC 9457), OpenAPI and health checks.
-/// </summary>
+/// <summary>Adds the HTTP API to the host, with JSON, problem details for every error (RFC 9457), OpenAPI and health checks.</summary>
 internal static class HttpApi
 {
     public const string OpenApiPath = "/openapi/v1.json";
@@ -19,9 +17,7 @@ internal static class HttpApi
     /// </summary>
     public const int MaxRequestLineBytes = 48 << 10;
 
-    /// <summary>
-    /// The longest refused body that the server still reads to its end. A longer one closes the connection.
-    /// </summary>
+    /// <summary>The longest refused body that the server still reads to its end. A longer one closes the connection.</summary>
     private const long MaxDiscardedBytes = 16 << 20;
 
     /// <summary>

@@ -90,9 +90,7 @@ internal static class LedgerApi
 
     private static LedgerClient OwnLedger(SiloServices silo) => new(new OwnReplica(silo.Nodes));
 
-    /// <summary>
-    /// Reads the ledger directly from this silo's most advanced replica, with the operator's unrestricted access.
-    /// </summary>
+    /// <summary>Reads the ledger directly from this silo's most advanced replica, with the operator's unrestricted access.</summary>
     private sealed class OwnReplica(SiloNodes nodes) : IPbftClient
     {
         public ClientId Id => throw new NotSupportedException("The operator's reads are not signed.");

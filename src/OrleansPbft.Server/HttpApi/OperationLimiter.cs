@@ -3,9 +3,7 @@ using System.Threading.RateLimiting;
 namespace OrleansPbft.Server;
 
 /// <summary>Limits how many HTTP requests submit operations at once, and answers further requests with 429.</summary>
-/// <remarks>
-/// ASP.NET's middleware for rate limits is not used, because its timer wakes an idle process ten times a second.
-/// </remarks>
+/// <remarks>ASP.NET's middleware for rate limits is not used, because its timer wakes an idle process ten times a second.</remarks>
 internal sealed class OperationLimiter(int limit) : IDisposable
 {
     private readonly ConcurrencyLimiter _limiter = new(new() { PermitLimit = limit });

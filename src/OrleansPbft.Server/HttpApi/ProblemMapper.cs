@@ -3,9 +3,7 @@ using Microsoft.AspNetCore.Mvc;
 
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// Turns exceptions and errors into problem details (RFC 9457). Only this class maps them to status codes.
-/// </summary>
+/// <summary>Turns exceptions and errors into problem details (RFC 9457). Only this class maps them to status codes.</summary>
 /// <remarks>
 /// The property <c>code</c> is machine-readable. <c>mayHaveExecuted</c> is true if the operation may have executed in
 /// spite of the error. The elements below become docs/reference/errors.md.

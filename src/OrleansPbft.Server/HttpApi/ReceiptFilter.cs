@@ -15,9 +15,7 @@ internal sealed class ReceiptFilter(bool isWanted)
 
     public string? Receipt { get; private set; }
 
-    /// <summary>
-    /// Why the requested receipt is missing. A missing receipt does not mean that the operation has failed.
-    /// </summary>
+    /// <summary>Why the requested receipt is missing. A missing receipt does not mean that the operation has failed.</summary>
     public string? ReceiptProblem { get; private set; }
 
     /// <summary>Adds the filter to endpoints, whose handlers then use <see cref="Track"/>.</summary>

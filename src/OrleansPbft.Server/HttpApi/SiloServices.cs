@@ -25,9 +25,7 @@ internal sealed record SiloServices(
     ReplicaLinks? Links = null
 )
 {
-    /// <summary>
-    /// The cluster in its current epoch. It can change while the silo runs, so do not keep it beyond a request.
-    /// </summary>
+    /// <summary>The cluster in its current epoch. It can change while the silo runs, so do not keep it beyond a request.</summary>
     public EpochContext Cluster => Epochs.Cluster;
 
     /// <summary>What the silo's replicas have recorded in the current epoch.</summary>

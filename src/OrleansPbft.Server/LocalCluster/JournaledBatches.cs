@@ -12,9 +12,7 @@ internal sealed class JournaledBatches
 
     public SequenceNumber Highest { get; private set; }
 
-    /// <summary>
-    /// The last stable checkpoint. If a replay does not reach this checkpoint, its starting state was too old.
-    /// </summary>
+    /// <summary>The last stable checkpoint. If a replay does not reach this checkpoint, its starting state was too old.</summary>
     public SequenceNumber Stable { get; private set; }
 
     /// <summary>Adds a journal. For each sequence number a commit wins, and otherwise the latest view.</summary>

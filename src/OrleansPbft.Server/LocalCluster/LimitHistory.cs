@@ -56,9 +56,7 @@ internal sealed class LimitHistory
             ? _current
             : _changes[Math.Max(0, _changes.FindLastIndex(change => change.From <= sequence.Value))].Options;
 
-    /// <summary>
-    /// Durably records that the values of this start apply from a batch on that no replica has seen yet.
-    /// </summary>
+    /// <summary>Durably records that the values of this start apply from a batch on that no replica has seen yet.</summary>
     public void Append(SequenceNumber from)
     {
         _changes.Add((from.Value, _current));

@@ -201,9 +201,7 @@ internal sealed class LocalJournals(
                 ),
         ];
 
-    /// <summary>
-    /// Passes a replica's stored checkpoint to a function, or null if there is no verified checkpoint.
-    /// </summary>
+    /// <summary>Passes a replica's stored checkpoint to a function, or null if there is no verified checkpoint.</summary>
     private T ReadStored<T>(ReplicaId replica, Func<StateSnapshot?, T> read) => Access(replica, () =>
         {
             // Open the storage engine read-only, because merely opening it for writing would change its files.

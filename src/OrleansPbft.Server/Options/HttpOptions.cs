@@ -27,9 +27,7 @@ internal sealed class HttpOptions
     /// </summary>
     public string Token { get; set; } = "";
 
-    /// <summary>
-    /// The bearer token that reaches only grains. By default the member's file <c>application-token</c>.
-    /// </summary>
+    /// <summary>The bearer token that reaches only grains. By default the member's file <c>application-token</c>.</summary>
     public string ApplicationToken
     {
         get;
@@ -42,9 +40,7 @@ internal sealed class HttpOptions
     /// </summary>
     public string ClientToken { get; set; } = "";
 
-    /// <summary>
-    /// The host names, besides <c>localhost</c>, by which requests may address the silo, separated by ';'.
-    /// </summary>
+    /// <summary>The host names, besides <c>localhost</c>, by which requests may address the silo, separated by ';'.</summary>
     public string Hosts { get; set; } = "";
 
     public OpenIdOptions OpenId { get; } = new();

@@ -1,8 +1,6 @@
 namespace OrleansPbft;
 
-/// <summary>
-/// The section <c>Pbft</c> of the configuration. The settings of the protocol must be the same for all replicas.
-/// </summary>
+/// <summary>The section <c>Pbft</c> of the configuration. The settings of the protocol must be the same for all replicas.</summary>
 /// <remarks>
 /// <para>A local cluster runs all replicas in one process. In any other cluster, each silo runs the replica of one
 /// member, and reads the agreed settings from the cluster file in that member's folder.</para>
@@ -53,9 +51,7 @@ public sealed class PbftOptions
         set => Protocol.MaxStateMiB = value;
     }
 
-    /// <summary>
-    /// How long a grain call with an id can be repeated without running again. A change applies to later calls.
-    /// </summary>
+    /// <summary>How long a grain call with an id can be repeated without running again. A change applies to later calls.</summary>
     /// <value>86,400 (a day) by default; 60 or more.</value>
     public int CallIdRetentionSeconds
     {
@@ -229,9 +225,7 @@ public sealed class TelemetryOptions
 /// <summary>The section <c>Pbft:Monitoring</c>.</summary>
 public sealed class MonitoringOptions
 {
-    /// <summary>
-    /// Where the silo serves its health and <c>/metrics</c> to anybody, such as <c>http://0.0.0.0:9464</c>.
-    /// </summary>
+    /// <summary>Where the silo serves its health and <c>/metrics</c> to anybody, such as <c>http://0.0.0.0:9464</c>.</summary>
     /// <value>
     /// An address such as http://0.0.0.0:9464, or several separated by ';'. Empty by default, which turns this server
     /// off.

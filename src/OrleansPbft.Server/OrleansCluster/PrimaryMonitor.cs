@@ -17,9 +17,7 @@ internal sealed class PrimaryMonitor(
     ILogger<PrimaryMonitor> log
 )
 {
-    /// <summary>
-    /// How long to wait for the primary's grain. By then, a killed process has also closed its listening port.
-    /// </summary>
+    /// <summary>How long to wait for the primary's grain. By then, a killed process has also closed its listening port.</summary>
     private static readonly TimeSpan CallTimeout = TimeSpan.FromMilliseconds(20);
 
     private static readonly TimeSpan DialTimeout = TimeSpan.FromSeconds(1);

@@ -15,9 +15,7 @@ namespace OrleansPbft.Server;
 /// </remarks>
 internal sealed class ReplicaDirectory : IGrainDirectory, IGrainDirectoryResolver
 {
-    /// <summary>
-    /// Selects this directory for every grain class that is marked with <see cref="RequiresReplicaAttribute"/>.
-    /// </summary>
+    /// <summary>Selects this directory for every grain class that is marked with <see cref="RequiresReplicaAttribute"/>.</summary>
     /// <remarks>
     /// That includes the stateless workers, such as <see cref="ClientGrain"/>. Orleans 10.4.2 looks them up before it
     /// places them, so one frozen silo would block their first call on other silos.

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// Logs the exceptions of failed operations with their stack traces, which callers do not receive. Thread-safe.
-/// </summary>
+/// <summary>Logs the exceptions of failed operations with their stack traces, which callers do not receive. Thread-safe.</summary>
 /// <remarks>
 /// Any client can cause failures, and every replica in this process reports the same failure. So each combination of
 /// method and exception type is logged only once in a period, and at most <see cref="MaxPerPeriod"/> failures are

@@ -24,9 +24,7 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
     // The reads whose threads were left behind, until they return or hang.
     private readonly WatchedJob?[] _abandonedReads = new WatchedJob?[MaxAbandonedReads];
 
-    /// <summary>
-    /// Tells whether a debugger is attached. A call may then wait at a breakpoint, or be ended by the stop button.
-    /// </summary>
+    /// <summary>Tells whether a debugger is attached. A call may then wait at a breakpoint, or be ended by the stop button.</summary>
     public Func<bool> IsDebugged { get; init; } = static () => Debugger.IsAttached;
 
     bool IServiceThread.IsDebugged => IsDebugged();

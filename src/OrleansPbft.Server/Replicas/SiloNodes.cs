@@ -4,9 +4,7 @@ namespace OrleansPbft.Server;
 /// Lists the nodes of this process, and keeps their replica grains active. A local cluster has all its nodes in one
 /// process. Any other silo has a single node.
 /// </summary>
-/// <remarks>
-/// Probes and metrics read the replicas through this list, so that they work even when grain calls fail.
-/// </remarks>
+/// <remarks>Probes and metrics read the replicas through this list, so that they work even when grain calls fail.</remarks>
 [SuppressMessage("Design", "CA1001", Justification = "The token source has neither a timer nor a wait handle.")]
 internal sealed class SiloNodes(IGrainFactory grains, HostClock clock, ILogger<SiloNodes> log)
 {

@@ -70,9 +70,7 @@ internal sealed class StatusCollector(
             cancellationToken
         );
 
-    /// <summary>
-    /// Asks one replica for its status. A replica that does not answer in time is reported as silent.
-    /// </summary>
+    /// <summary>Asks one replica for its status. A replica that does not answer in time is reported as silent.</summary>
     public async Task<ReplicaStatusDocument> ReadAsync(
         EpochContext cluster,
         ReplicaId id,
@@ -99,9 +97,7 @@ internal sealed class StatusCollector(
 /// <summary>Asks replicas that may not answer.</summary>
 internal static class ReplicaQueries
 {
-    /// <summary>
-    /// Asks one replica. Returns null if it fails or does not answer in time, for example because its silo is gone.
-    /// </summary>
+    /// <summary>Asks one replica. Returns null if it fails or does not answer in time, for example because its silo is gone.</summary>
     public static async Task<T?> AskAsync<T>(
         this IGrainFactory grains,
         EpochContext cluster,

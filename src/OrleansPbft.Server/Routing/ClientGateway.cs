@@ -1,8 +1,6 @@
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// Connects the client port with the replicas of one epoch. Subclasses decide how the messages are carried.
-/// </summary>
+/// <summary>Connects the client port with the replicas of one epoch. Subclasses decide how the messages are carried.</summary>
 internal abstract record ClientGateway(CurrentEpoch Epochs, SiloNodes Nodes) : IClientGateway
 {
     public SiloEpoch Epoch { get; private init; } = Epochs.Value;

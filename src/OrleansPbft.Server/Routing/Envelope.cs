@@ -35,9 +35,7 @@ internal struct Envelope(
     [Id(1)]
     public int Origin { get; init; } = origin;
 
-    /// <summary>
-    /// The envelope's W3C trace context, if any. The context is not signed, so it is only a hint for tracing.
-    /// </summary>
+    /// <summary>The envelope's W3C trace context, if any. The context is not signed, so it is only a hint for tracing.</summary>
     public readonly ActivityContext Trace => _trace?.Value ?? default;
 
     /// <summary>Only Orleans' serializer uses this. As on a link, the <c>tracestate</c> does not leave the process.</summary>

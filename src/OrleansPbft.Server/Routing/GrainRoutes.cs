@@ -1,8 +1,6 @@
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// Keeps a <see cref="ReplicaRouter"/> for each epoch, until that epoch's object is garbage-collected. Thread-safe.
-/// </summary>
+/// <summary>Keeps a <see cref="ReplicaRouter"/> for each epoch, until that epoch's object is garbage-collected. Thread-safe.</summary>
 internal sealed class GrainRoutes(
     CurrentEpoch epochs,
     IGrainFactory grains,

@@ -35,9 +35,7 @@ internal sealed class Caller
     /// <inheritdoc cref="CallerKind.Application"/>
     public bool IsApplication => Kind == CallerKind.Application;
 
-    /// <summary>
-    /// True if the connection came in by the TLS port for peers and clients. That port serves nothing to operators.
-    /// </summary>
+    /// <summary>True if the connection came in by the TLS port for peers and clients. That port serves nothing to operators.</summary>
     public bool IsOverTls => Connection.IsOverTls;
 
     /// <summary>The address of the connection. Headers that a proxy adds do not change it.</summary>
@@ -55,9 +53,7 @@ internal sealed class Caller
     /// </summary>
     public bool AsksByForeignName { get; private init; }
 
-    /// <summary>
-    /// True if a browser says that the request comes from another site's page. Other programs send no such headers.
-    /// </summary>
+    /// <summary>True if a browser says that the request comes from another site's page. Other programs send no such headers.</summary>
     public bool IsForeignPage { get; private init; }
 
     /// <summary>True if the request has a token, but none of the silo's.</summary>

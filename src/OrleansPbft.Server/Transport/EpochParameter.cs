@@ -1,8 +1,6 @@
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// The query parameter <c>epoch</c>, in which connecting peers and clients give the number of their epoch.
-/// </summary>
+/// <summary>The query parameter <c>epoch</c>, in which connecting peers and clients give the number of their epoch.</summary>
 internal static class EpochParameter
 {
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(1);

@@ -107,9 +107,7 @@ internal sealed class TlsListenerFactory : IConnectionListenerFactory, IConnecti
     }
 }
 
-/// <summary>
-/// One connection to the silo's TLS port. It is available in the features of each request on the connection.
-/// </summary>
+/// <summary>One connection to the silo's TLS port. It is available in the features of each request on the connection.</summary>
 internal sealed class TlsConnection : ConnectionContext, ITlsConnectionFeature, IDuplexPipe
 {
     private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(5);
@@ -154,9 +152,7 @@ internal sealed class TlsConnection : ConnectionContext, ITlsConnectionFeature, 
 
     public Exception? HandshakeFailure { get; private set; }
 
-    /// <summary>
-    /// Middleware that performs the TLS handshake, and ends the connection if the handshake fails or times out.
-    /// </summary>
+    /// <summary>Middleware that performs the TLS handshake, and ends the connection if the handshake fails or times out.</summary>
     public static ConnectionDelegate Handshake(ConnectionDelegate next, Func<SslServerAuthenticationOptions> options) =>
         async connection =>
         {

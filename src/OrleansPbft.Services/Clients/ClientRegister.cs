@@ -14,9 +14,7 @@ internal closed record ClientCommand
 /// <param name="Consent">For a new entry, the client's <see cref="KeyConsent"/> to the sender's name on the list, or to a name in that domain.</param>
 internal sealed record AllowClient(string Client, string Name, string? Consent = null) : ClientCommand;
 
-/// <summary>
-/// Removes a client. The result has the removed entry, or is empty if the client was not on the list.
-/// </summary>
+/// <summary>Removes a client. The result has the removed entry, or is empty if the client was not on the list.</summary>
 internal sealed record RemoveClient(string Client) : ClientCommand;
 
 /// <summary>A query for the next page of clients, by id. An empty id asks for the first page.</summary>
@@ -95,12 +93,8 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
     /// <summary>Reads the listed clients, and then the inherited keys.</summary>
     public ListedEntry[] ReadAll() => [.. _store.Scan(KeyRange.All).Select(Read)];
 
-    /// <summary>
-    /// Replaces the permanent clients, and removes the clients that a departing permanent client had added.
-    /// </summary>
-    /// <remarks>
-    /// This runs at every change of the cluster's configuration, so it writes only the entries that change.
-    /// </remarks>
+    /// <summary>Replaces the permanent clients, and removes the clients that a departing permanent client had added.</summary>
+    /// <remarks>This runs at every change of the cluster's configuration, so it writes only the entries that change.</remarks>
     public void SetPermanent(IEnumerable<(ClientId Client, string Name)> clients)
     {
         ListedEntry[] permanent =

@@ -9,9 +9,7 @@ namespace OrleansPbft.Services;
 /// <remarks>Time-outs are not included, because they may differ without harm to safety.</remarks>
 internal static class AgreedParameters
 {
-    /// <summary>
-    /// The names of the options that decide what replicas execute and accept, as in <see cref="ProtocolOptions"/>.
-    /// </summary>
+    /// <summary>The names of the options that decide what replicas execute and accept, as in <see cref="ProtocolOptions"/>.</summary>
     public static ImmutableArray<string> Names { get; } =
     [
         nameof(ProtocolOptions.CheckpointInterval),
@@ -46,9 +44,7 @@ internal static class AgreedParameters
     /// <summary>The values of the options in <see cref="Names"/>, in the same order.</summary>
     public static ImmutableArray<int> ValuesOf(ProtocolOptions options) => [.. Getters.Select(get => get(options))];
 
-    /// <summary>
-    /// Makes options with these values, in the order of <see cref="Names"/>. All other options have their defaults.
-    /// </summary>
+    /// <summary>Makes options with these values, in the order of <see cref="Names"/>. All other options have their defaults.</summary>
     /// <exception cref="ArgumentException">The number of values is wrong.</exception>
     public static ProtocolOptions OptionsOf(ClusterSize cluster, ReadOnlySpan<int> values)
     {
@@ -57,9 +53,7 @@ internal static class AgreedParameters
         return With(new() { Cluster = cluster }, cluster, values);
     }
 
-    /// <summary>
-    /// Takes the agreed options from <paramref name="agreed"/>, and all others from <paramref name="own"/>.
-    /// </summary>
+    /// <summary>Takes the agreed options from <paramref name="agreed"/>, and all others from <paramref name="own"/>.</summary>
     public static ProtocolOptions Merge(ProtocolOptions own, ProtocolOptions agreed) =>
         With(own, agreed.Cluster, ValuesOf(agreed).AsSpan());
 

@@ -163,9 +163,7 @@ internal sealed class ClusterFile
     }
 
     /// <summary>Overwrites an older copy on disk, so that the next run need not fetch the new epochs again.</summary>
-    /// <returns>
-    /// Null if the copy is now up to date. Otherwise an error message, for example about a read-only folder.
-    /// </returns>
+    /// <returns>Null if the copy is now up to date. Otherwise an error message, for example about a read-only folder.</returns>
     public string? TryUpdate(string path)
     {
         try
@@ -334,9 +332,7 @@ internal sealed class ClusterFile
 
     private static string MarkOf(string path) => Path.ChangeExtension(path, ".verified");
 
-    /// <summary>
-    /// Computes the HMAC that marks a file as verified. Returns null if the folder has no client key.
-    /// </summary>
+    /// <summary>Computes the HMAC that marks a file as verified. Returns null if the folder has no client key.</summary>
     private static string? ComputeMark(string path, string json)
     {
         var key = Path.Combine(Path.GetDirectoryName(path)!, ConfigFolder.ClientKey);

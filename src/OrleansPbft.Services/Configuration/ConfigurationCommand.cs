@@ -109,9 +109,7 @@ internal sealed record ProvenKey(string Key, byte[] Proof)
     public static ProvenKey Of(string member, KeyPair key) => new($"{key}", SigningInput.Possession(member).Sign(key));
 }
 
-/// <summary>
-/// Replaces a member's voting key. The member's administrator signs the command, and no other member must approve.
-/// </summary>
+/// <summary>Replaces a member's voting key. The member's administrator signs the command, and no other member must approve.</summary>
 /// <param name="Epoch">The only epoch in which the command is valid.</param>
 /// <param name="Time">The agreed time, in microseconds, at which the command's <see cref="Lifetime"/> starts.</param>
 /// <param name="Signature">The administrator's signature of <see cref="SigningInput.Renewal"/>.</param>
@@ -266,9 +264,7 @@ internal sealed record ConfigurationProposal(
                 Round = now.Microseconds,
             };
 
-    /// <summary>
-    /// Says what the proposal still needs, such as "1 more approval". Returns null if the proposal can take effect.
-    /// </summary>
+    /// <summary>Says what the proposal still needs, such as "1 more approval". Returns null if the proposal can take effect.</summary>
     public string? FindObstacle(ClusterConfiguration current)
     {
         var approvals = current.Membership.Cluster.Quorum - Approvals.Length;

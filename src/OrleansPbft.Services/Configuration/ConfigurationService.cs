@@ -243,9 +243,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         return End(proposal.Changes, Check(current, proposal.Changes));
     }
 
-    /// <summary>
-    /// Replaces a member's voting key, and ends the epoch. The proposals of other members cannot block a renewal.
-    /// </summary>
+    /// <summary>Replaces a member's voting key, and ends the epoch. The proposals of other members cannot block a renewal.</summary>
     private ClusterConfiguration Renew(Member member, RenewVotingKey renew, Instant now)
     {
         Require(renew.Epoch == current.Epoch, "renewal-of-other-epoch", renew.Epoch, current.Epoch);

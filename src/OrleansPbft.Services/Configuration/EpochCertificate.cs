@@ -92,9 +92,7 @@ internal sealed record CertifiedState(long Sequence, byte[] Header, Dictionary<s
 /// <param name="State">The epoch's last checkpoint, whose header has the digest of the next configuration.</param>
 internal sealed record EpochCertificate(ConfigurationChanges Changes, CertifiedState State)
 {
-    /// <summary>
-    /// Parses a response from <see cref="ClusterFile.EpochsPath"/>. Returns an empty array for malformed JSON.
-    /// </summary>
+    /// <summary>Parses a response from <see cref="ClusterFile.EpochsPath"/>. Returns an empty array for malformed JSON.</summary>
     public static EpochCertificate[] DecodePage(ReadOnlySpan<byte> json)
     {
         try

@@ -33,9 +33,7 @@ internal sealed record Member(
         ];
 }
 
-/// <summary>
-/// The names of the settings in a <see cref="ClusterConfiguration"/> (docs/reference/cluster-file.md).
-/// </summary>
+/// <summary>The names of the settings in a <see cref="ClusterConfiguration"/> (docs/reference/cluster-file.md).</summary>
 internal static class Setting
 {
     public const string Epoch = "epoch";
@@ -49,9 +47,7 @@ internal static class Setting
     public const string RecoveredSequence = "recovered:sequence";
     public const string RecoveredState = "recovered:state";
 
-    /// <summary>
-    /// The value of <see cref="RecoveredFrom"/> for a cluster whose first state was imported from exported data.
-    /// </summary>
+    /// <summary>The value of <see cref="RecoveredFrom"/> for a cluster whose first state was imported from exported data.</summary>
     public const string Imported = "import";
 
     // These are prefixes. The name of an option, a client, a domain, a part of the program or a removal follows.

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Services;
 
-/// <summary>
-/// Compares two programs. Each program is given as settings that map its parts to digests or versions.
-/// </summary>
+/// <summary>Compares two programs. Each program is given as settings that map its parts to digests or versions.</summary>
 internal static class ProgramDifference
 {
     /// <summary>Says which parts differ ("Bank.Grains has changed, Bank.Fees is new"); null if none does.</summary>

@@ -27,9 +27,7 @@ public static class KeyValueOperation
 
     /// <summary>Encodes an operation that reads one entry.</summary>
     /// <param name="key">The key: 1 to 1,024 bytes in UTF-8, without ASCII control characters.</param>
-    /// <returns>
-    /// The operation, whose outcome is <see cref="KeyValueStatus.Found"/> or <see cref="KeyValueStatus.NotFound"/>.
-    /// </returns>
+    /// <returns>The operation, whose outcome is <see cref="KeyValueStatus.Found"/> or <see cref="KeyValueStatus.NotFound"/>.</returns>
     /// <exception cref="ArgumentException">
     /// The key is null, or longer than the 65,535 bytes that the format can hold.
     /// </exception>

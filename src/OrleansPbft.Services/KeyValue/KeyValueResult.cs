@@ -29,9 +29,7 @@ public enum KeyValueStatus : byte
     /// </summary>
     NotANumber = 6,
 
-    /// <summary>
-    /// Nothing changed, because the sum would not fit into 64 bits. The result has the entry's version.
-    /// </summary>
+    /// <summary>Nothing changed, because the sum would not fit into 64 bits. The result has the entry's version.</summary>
     Overflow = 7,
 
     /// <summary>Entries were read. See <see cref="KeyValueResult.Items"/>.</summary>
@@ -74,23 +72,17 @@ public sealed class KeyValueResult
     /// </summary>
     public long Version { get; private init; }
 
-    /// <summary>
-    /// The value that was read, or the sum of an increment as decimal text. Empty for all other results.
-    /// </summary>
+    /// <summary>The value that was read, or the sum of an increment as decimal text. Empty for all other results.</summary>
     public ReadOnlyMemory<byte> Value { get; private init; }
 
     /// <summary>The entries of a range read, sorted by key. Empty for other operations.</summary>
     public ImmutableArray<KeyValueItem> Items { get; private init; } = [];
 
-    /// <summary>
-    /// The key to pass as <c>after</c> to read the next page of a range. Null if there are no more entries.
-    /// </summary>
+    /// <summary>The key to pass as <c>after</c> to read the next page of a range. Null if there are no more entries.</summary>
     public string? Next { get; private init; }
 
     /// <summary>Formats the result for display.</summary>
-    /// <returns>
-    /// The value that was read, the sum of an increment, a line for each entry of a range, or else the status.
-    /// </returns>
+    /// <returns>The value that was read, the sum of an increment, a line for each entry of a range, or else the status.</returns>
     public override string ToString() =>
         Status switch
         {

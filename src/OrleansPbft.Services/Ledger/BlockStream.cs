@@ -36,9 +36,7 @@ internal sealed class BlockStream
     /// <summary>How many bytes were ever appended.</summary>
     public long Length { get; private set; }
 
-    /// <summary>
-    /// The stream offset at which the oldest retained block ends, or will end when the block is full.
-    /// </summary>
+    /// <summary>The stream offset at which the oldest retained block ends, or will end when the block is full.</summary>
     public long FirstBlockEnd => Start + _tail.Length;
 
     /// <summary>

@@ -39,9 +39,7 @@ internal sealed record ReadLedgerRange : LedgerCommand;
 /// <param name="Level">The level of the hash tiles, or null for the blocks of encoded leaves.</param>
 internal sealed record ReadTiles(int? Level, long Offset, int Length) : LedgerCommand;
 
-/// <summary>
-/// Queries an <see cref="EntryPart"/> that contains the entry's body from an offset, truncated to fit in a reply.
-/// </summary>
+/// <summary>Queries an <see cref="EntryPart"/> that contains the entry's body from an offset, truncated to fit in a reply.</summary>
 internal sealed record ReadEntry(long Index, int Offset) : LedgerCommand
 {
     /// <summary>Reads the form in which a client asks for the start of an entry; null for any other bytes.</summary>

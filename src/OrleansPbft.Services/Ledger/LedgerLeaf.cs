@@ -1,9 +1,7 @@
 namespace OrleansPbft.Services;
 
 /// <summary>The leaf of the ledger's Merkle tree for one operation (docs/reference/ledger-format.md).</summary>
-/// <remarks>
-/// Encoded: version (u8) ‖ sequence number (i64) ‖ time (i64) ‖ client ‖ SHA-256 of the <see cref="LedgerBody"/>.
-/// </remarks>
+/// <remarks>Encoded: version (u8) ‖ sequence number (i64) ‖ time (i64) ‖ client ‖ SHA-256 of the <see cref="LedgerBody"/>.</remarks>
 internal readonly record struct LedgerLeaf(SequenceNumber Sequence, Instant Time, ClientId Client, Digest Body)
 {
     public const int Bytes = sizeof(byte) + (2 * sizeof(long)) + ClientId.Bytes + Digest.Bytes;

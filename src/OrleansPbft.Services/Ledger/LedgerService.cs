@@ -179,9 +179,7 @@ internal sealed class LedgerService(
             Read(command, client, result);
     }
 
-    /// <summary>
-    /// Runs a read for this replica's operator, to whom no access rule applies. Call this only between requests.
-    /// </summary>
+    /// <summary>Runs a read for this replica's operator, to whom no access rule applies. Call this only between requests.</summary>
     /// <exception cref="OperationRejectedException">
     /// The command is invalid, or asks for data that is not retained.
     /// </exception>

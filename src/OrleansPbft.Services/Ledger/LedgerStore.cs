@@ -307,9 +307,7 @@ internal sealed class LedgerStore : MerkleLog
         return true;
     }
 
-    /// <summary>
-    /// Drops the oldest block of the history index if it refers only to dropped entries.
-    /// </summary>
+    /// <summary>Drops the oldest block of the history index if it refers only to dropped entries.</summary>
     private bool TryDropStaleChanges() =>
         Changes.FirstBlockEnd <= Changes.Length
         && Changes.ReadInt64(Changes.FirstBlockEnd - ChangeBytes) < First

@@ -18,9 +18,7 @@ internal sealed class DirectoryFile(SafeFileHandle handle, string path) : IJourn
 
     public long Length { get; private set; } = RandomAccess.GetLength(handle);
 
-    /// <summary>
-    /// Creates a file that only its owner can read, because the file may contain a private key or clients' data.
-    /// </summary>
+    /// <summary>Creates a file that only its owner can read, because the file may contain a private key or clients' data.</summary>
     public static IJournalFile Create(string path)
     {
         PrivateFiles.CreateIfMissing(path);

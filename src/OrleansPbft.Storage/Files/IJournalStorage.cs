@@ -16,9 +16,7 @@ internal interface IJournalStorage
     /// <summary>The names of all files, in ordinal order. Empty if the directory does not exist.</summary>
     IReadOnlyList<string> List();
 
-    /// <summary>
-    /// Creates a new, empty file for writing, and the directory if needed. A file of that name is replaced.
-    /// </summary>
+    /// <summary>Creates a new, empty file for writing, and the directory if needed. A file of that name is replaced.</summary>
     /// <exception cref="StorageFullException">The disk is full.</exception>
     IJournalFile Create(string name);
 
@@ -45,9 +43,7 @@ internal interface IJournalStorage
     /// </summary>
     IStorageEngine CreateEngine(bool isReadOnly = false);
 
-    /// <summary>
-    /// Deletes all files, and then the directory if it is empty. A crash may leave some of the files.
-    /// </summary>
+    /// <summary>Deletes all files, and then the directory if it is empty. A crash may leave some of the files.</summary>
     void DeleteAll()
     {
         foreach (var name in List())

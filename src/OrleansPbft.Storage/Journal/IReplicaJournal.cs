@@ -22,9 +22,7 @@ internal interface IReplicaJournal
     /// </summary>
     bool HasUnwrittenRows => false;
 
-    /// <summary>
-    /// Appends a record. The record is durable once a later call of <see cref="Flush"/> has returned.
-    /// </summary>
+    /// <summary>Appends a record. The record is durable once a later call of <see cref="Flush"/> has returned.</summary>
     /// <exception cref="ArgumentException">The record's kind is None.</exception>
     /// <exception cref="JournalException">
     /// The journal has failed (<see cref="JournalFailedException"/>), or was opened again

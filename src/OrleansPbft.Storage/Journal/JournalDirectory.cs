@@ -1,8 +1,6 @@
 namespace OrleansPbft.Storage;
 
-/// <summary>
-/// Holds the exclusive lock on one replica's journal, until disposal or the end of the process. Thread-safe.
-/// </summary>
+/// <summary>Holds the exclusive lock on one replica's journal, until disposal or the end of the process. Thread-safe.</summary>
 /// <remarks>
 /// Two writers of one journal could cast conflicting votes. The file lock keeps other processes out. Within this
 /// process, each <see cref="Open"/> increments the fencing token and fences the previous <see cref="ReplicaJournal"/>.
@@ -124,9 +122,7 @@ internal sealed class JournalDirectory : IDisposable
         }
     }
 
-    /// <summary>
-    /// Identifies the application code that last ran with this journal, or is empty. The setter writes durably.
-    /// </summary>
+    /// <summary>Identifies the application code that last ran with this journal, or is empty. The setter writes durably.</summary>
     public string Program
     {
         get => _storage.ReadText(FileNames.Program) ?? "";
@@ -281,9 +277,7 @@ internal sealed class JournalDirectory : IDisposable
         }
     }
 
-    /// <summary>
-    /// Opens the log for writing, which makes the recovered records durable, and deletes leftover files.
-    /// </summary>
+    /// <summary>Opens the log for writing, which makes the recovered records durable, and deletes leftover files.</summary>
     /// <remarks>
     /// Temporary files are deleted first, because the writer needs their space and their names. A segment is obsolete
     /// once a Snapshot record says that the database has the state after the segment's batches. Such segments are

@@ -20,9 +20,7 @@ internal sealed class JournalAccessException(string directory, Exception cause)
         cause
     )
 {
-    /// <summary>
-    /// Runs an operation on a directory, and wraps its I/O errors in an exception that names the directory.
-    /// </summary>
+    /// <summary>Runs an operation on a directory, and wraps its I/O errors in an exception that names the directory.</summary>
     public static T Guard<T>(string directory, Func<T> use)
     {
         try
@@ -92,14 +90,10 @@ internal sealed class JournalInUseException(string directory, string holder)
 /// <summary>A replica that may have voted has lost its journal, so it could contradict its own votes.</summary>
 internal sealed class JournalLostException(string message) : JournalException(message);
 
-/// <summary>
-/// The directory holds the journal of another replica, another cluster or another build of the application.
-/// </summary>
+/// <summary>The directory holds the journal of another replica, another cluster or another build of the application.</summary>
 internal sealed class JournalMismatchException(string message) : JournalException(message);
 
-/// <summary>
-/// The disk is full. The unwritten records stay in memory, and the next successful flush makes them durable.
-/// </summary>
+/// <summary>The disk is full. The unwritten records stay in memory, and the next successful flush makes them durable.</summary>
 internal sealed class JournalOutOfSpaceException : JournalException
 {
     /// <summary>The disk of a running replica is full.</summary>
@@ -109,9 +103,7 @@ internal sealed class JournalOutOfSpaceException : JournalException
     private JournalOutOfSpaceException(string directory, Exception cause, string advice)
         : base($"The journal in {directory} has no room: {cause.Message} {advice}", cause) { }
 
-    /// <summary>
-    /// The disk is too full to open the journal. Opening needs room for a copy of the journal's last segment.
-    /// </summary>
+    /// <summary>The disk is too full to open the journal. Opening needs room for a copy of the journal's last segment.</summary>
     public static JournalOutOfSpaceException AtStart(string directory, int segmentBytes, Exception cause) =>
         new(
             directory,

@@ -2,16 +2,12 @@ using System.Security.Cryptography;
 
 namespace OrleansPbft.Storage;
 
-/// <summary>
-/// The tuning options of a journal. The options are not part of the file format, so they may change at a restart.
-/// </summary>
+/// <summary>The tuning options of a journal. The options are not part of the file format, so they may change at a restart.</summary>
 internal sealed record JournalOptions
 {
     public const int MinSegmentBytes = 8 << 10;
 
-    /// <summary>
-    /// The size of a segment file, in bytes. Segments are preallocated, so an append never changes a file's length.
-    /// </summary>
+    /// <summary>The size of a segment file, in bytes. Segments are preallocated, so an append never changes a file's length.</summary>
     /// <value>16 MiB by default; 8 KiB to 1 GiB. A record that is larger gets a segment of its own.</value>
     public int SegmentBytes { get; init; } = 16 << 20;
 
@@ -38,9 +34,7 @@ internal sealed record JournalOptions
     public Func<ulong> DrawNonce { get; init; } =
         static () => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
 
-    /// <summary>
-    /// Describes the process that opens the journal. Another process that finds the journal locked shows this text.
-    /// </summary>
+    /// <summary>Describes the process that opens the journal. Another process that finds the journal locked shows this text.</summary>
     /// <value>The process, its machine and the time by default.</value>
     public string Owner { get; init; } =
         string.Create(

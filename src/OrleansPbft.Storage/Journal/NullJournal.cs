@@ -1,8 +1,6 @@
 namespace OrleansPbft.Storage;
 
-/// <summary>
-/// A journal that stores nothing, so the replica forgets its votes and its state when the process ends.
-/// </summary>
+/// <summary>A journal that stores nothing, so the replica forgets its votes and its state when the process ends.</summary>
 /// <remarks>
 /// Use it only if all replicas start and end together, as when they all run in one process. Every start is then a new
 /// cluster with new keys, so no earlier vote can be contradicted.

@@ -19,9 +19,7 @@ internal sealed class RecoveredJournal(
     /// </summary>
     public IEnumerable<JournalRecord> Records { get; } = records;
 
-    /// <summary>
-    /// True if the journal contains nothing of this replica: it never wrote here, or its journal was lost.
-    /// </summary>
+    /// <summary>True if the journal contains nothing of this replica: it never wrote here, or its journal was lost.</summary>
     public bool IsNew { get; } = isNew;
 
     /// <summary>The incomplete write that was truncated when the journal was opened, or null.</summary>

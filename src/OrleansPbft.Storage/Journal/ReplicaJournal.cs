@@ -34,9 +34,7 @@ internal sealed class ReplicaJournal(
     /// <summary>The journal's path, for error messages.</summary>
     public string Directory => storage.Name;
 
-    /// <summary>
-    /// Identifies this instance. The token starts at 1, and increases each time the journal is opened.
-    /// </summary>
+    /// <summary>Identifies this instance. The token starts at 1, and increases each time the journal is opened.</summary>
     public long FencingToken => _log.FencingToken;
 
     /// <summary>Where the replica keeps its state.</summary>

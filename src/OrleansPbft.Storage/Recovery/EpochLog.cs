@@ -34,14 +34,10 @@ internal sealed class EpochLog(ClusterConfiguration configuration)
     /// <summary>The checkpoints that are proven to have been stable.</summary>
     public IReadOnlySet<CheckpointId> Certified => _certified;
 
-    /// <summary>
-    /// The journals that <see cref="Find"/> has caught with an outcome that its endorsements do not prove.
-    /// </summary>
+    /// <summary>The journals that <see cref="Find"/> has caught with an outcome that its endorsements do not prove.</summary>
     public SortedSet<string> Forgers { get; } = new(StringComparer.Ordinal);
 
-    /// <summary>
-    /// The journals whose replicas had stopped serving, because no quorum could agree on a checkpoint.
-    /// </summary>
+    /// <summary>The journals whose replicas had stopped serving, because no quorum could agree on a checkpoint.</summary>
     public List<string> Split { get; } = [];
 
     /// <summary>The last sequence number that any source says has committed.</summary>
@@ -196,9 +192,7 @@ internal sealed class EpochLog(ClusterConfiguration configuration)
         }
     }
 
-    /// <summary>
-    /// Ranks the claims for one batch. Two batches are compared by the tuple's fields, from left to right.
-    /// </summary>
+    /// <summary>Ranks the claims for one batch. Two batches are compared by the tuple's fields, from left to right.</summary>
     /// <returns>
     /// <c>IsFinal</c> is true if f + 1 journals, and so a correct replica, have committed the batch. <c>PreparedIn</c>
     /// is the highest view such that f + 1 journals have prepared the batch in that view or later. It is -1 for a final

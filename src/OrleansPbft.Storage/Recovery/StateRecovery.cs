@@ -58,9 +58,7 @@ internal sealed class StateRecovery
     /// </summary>
     public IReadOnlyList<string> Report => _report;
 
-    /// <summary>
-    /// Is called with each batch, and with the state before that batch. It must not change the state.
-    /// </summary>
+    /// <summary>Is called with each batch, and with the state before that batch. It must not change the state.</summary>
     public Action<ReplicatedState, Batch>? OnExecuting { get; init; }
 
     /// <summary>The configuration that applies after a recovered state, even if no source has its certificate.</summary>
@@ -408,12 +406,8 @@ internal sealed class StateRecovery
         return certified;
     }
 
-    /// <summary>
-    /// Replays the batches after the last certified checkpoint, and leaves out requests that may be forged.
-    /// </summary>
-    /// <returns>
-    /// The resulting state, and the number of batches that were prepared but that no journal has committed.
-    /// </returns>
+    /// <summary>Replays the batches after the last certified checkpoint, and leaves out requests that may be forged.</summary>
+    /// <returns>The resulting state, and the number of batches that were prepared but that no journal has committed.</returns>
     private (StateSnapshot State, int Prepared) ExecuteUncertified(
         EpochLog log,
         StateSnapshot? start,
@@ -446,9 +440,7 @@ internal sealed class StateRecovery
         return (state.TakeSnapshot(), executed.Count(static slot => !slot.Chosen.IsCommitted));
     }
 
-    /// <summary>
-    /// Removes skipped and possibly forged requests from an uncertified batch, and lists them in the report.
-    /// </summary>
+    /// <summary>Removes skipped and possibly forged requests from an uncertified batch, and lists them in the report.</summary>
     private Batch Screen(EpochLog log, SequenceNumber sequence, ChosenBatch chosen)
     {
         const string Consequence = "Later calls may have other results than their callers got.";

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Storage;
 
-/// <summary>
-/// The state storage of a durable replica: a database engine with a queue of pending writes in front. Thread-safe.
-/// </summary>
+/// <summary>The state storage of a durable replica: a database engine with a queue of pending writes in front. Thread-safe.</summary>
 /// <remarks>
 /// The engine may make a write durable at any time. So a checkpoint's rows stay queued until the journal has the
 /// checkpoint's certificate, and only then are released to the engine. Otherwise a crash could leave a state without
@@ -119,9 +117,7 @@ internal sealed class BufferedStateStorage(IStorageEngine engine) : IStateStorag
         });
     }
 
-    /// <summary>
-    /// Discards the queued writes when the journal closes, because their certificates may not have become durable.
-    /// </summary>
+    /// <summary>Discards the queued writes when the journal closes, because their certificates may not have become durable.</summary>
     public void Discard()
     {
         lock (_writing)

@@ -7,9 +7,7 @@ namespace OrleansPbft.Storage;
 /// An open RocksDB database. It stores rows in key spaces, such as one for each table of the state. A stored key is the
 /// key space (u8) ‖ the row's key. A stored value is the row's version (i64) ‖ the row's value.
 /// </summary>
-/// <remarks>
-/// Thread-safe until disposal. <see cref="ExceptionOf"/> lists the exceptions that the methods throw.
-/// </remarks>
+/// <remarks>Thread-safe until disposal. <see cref="ExceptionOf"/> lists the exceptions that the methods throw.</remarks>
 internal sealed class RocksDatabase : IDisposable
 {
     /// <summary>The write buffers and the block cache together.</summary>
@@ -100,9 +98,7 @@ internal sealed class RocksDatabase : IDisposable
         CompactIfDue();
     }
 
-    /// <summary>
-    /// Converts a range in a key space to RocksDB keys: an inclusive lower bound and an exclusive upper bound.
-    /// </summary>
+    /// <summary>Converts a range in a key space to RocksDB keys: an inclusive lower bound and an exclusive upper bound.</summary>
     public static (byte[] From, byte[] To) BoundsOf(byte space, KeyRange keys) =>
         ([space, .. keys.From], keys.To is null ? [(byte)(space + 1)] : [space, .. keys.To]);
 

@@ -15,9 +15,7 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
 {
     public const string DirectoryName = "state";
 
-    /// <summary>
-    /// The subdirectory that keeps the original database after a salvage, until the copy is repaired.
-    /// </summary>
+    /// <summary>The subdirectory that keeps the original database after a salvage, until the copy is repaired.</summary>
     public const string OriginalName = DirectoryName + ".salvage-original";
 
     private const int RowsPerCopy = 256;
@@ -365,9 +363,7 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
         (_isDamaged, _hasFailed) = (false, 0);
     }
 
-    /// <summary>
-    /// Deletes a database by renaming it first, so that a crash cannot leave a partial database under the old name.
-    /// </summary>
+    /// <summary>Deletes a database by renaming it first, so that a crash cannot leave a partial database under the old name.</summary>
     private void Discard(string path)
     {
         lock (_discarding)
@@ -400,9 +396,7 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
         }
     }
 
-    /// <summary>
-    /// A snapshot whose reads all fail. It stands for a read-only database that is missing, or too damaged to open.
-    /// </summary>
+    /// <summary>A snapshot whose reads all fail. It stands for a read-only database that is missing, or too damaged to open.</summary>
     private sealed class Unreadable(Exception cause) : IEngineSnapshot
     {
         public Row? Get(byte space, ReadOnlySpan<byte> key) => throw new DamagedStateException(cause.Message, cause);

@@ -3,18 +3,14 @@ using static OrleansPbft.Storage.RocksNative;
 namespace OrleansPbft.Storage;
 
 /// <summary>A snapshot of a <see cref="RocksDatabase"/>. Thread-safe, even if a read races with disposal.</summary>
-/// <remarks>
-/// A scan reads its rows in pages, each with a new iterator, so an abandoned enumeration leaks no native iterator.
-/// </remarks>
+/// <remarks>A scan reads its rows in pages, each with a new iterator, so an abandoned enumeration leaks no native iterator.</remarks>
 internal sealed unsafe class RocksSnapshot : IEngineSnapshot
 {
     private const int FirstRows = 2;
     private const int MaxRows = 2048;
     private const int MaxBytes = 256 << 10;
 
-    /// <summary>
-    /// Larger pages do not fill the block cache, because a long scan would evict frequently used blocks.
-    /// </summary>
+    /// <summary>Larger pages do not fill the block cache, because a long scan would evict frequently used blocks.</summary>
     private const int MaxCachedRows = 128;
 
     private readonly ReaderWriterLockSlim _gate = new(); // held for reading during each call of RocksDB
@@ -144,9 +140,7 @@ internal sealed unsafe class RocksSnapshot : IEngineSnapshot
             : new(key, 0, stored); // too short to be a value of ours, so verification will reject the row
 
     /// <summary>Reads one page of a scan into <paramref name="rows"/>.</summary>
-    /// <returns>
-    /// Whether the page is full, so that more rows may follow, and the error that ended the page early, if any.
-    /// </returns>
+    /// <returns>Whether the page is full, so that more rows may follow, and the error that ended the page early, if any.</returns>
     private (bool IsCut, DamagedStateException? Failure) Read(
         byte space,
         KeyRange keys,

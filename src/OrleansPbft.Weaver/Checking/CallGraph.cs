@@ -1,8 +1,6 @@
 namespace OrleansPbft.Weaver;
 
-/// <summary>
-/// Records, for each method of grain code, the methods that it calls and the static constructors that it triggers.
-/// </summary>
+/// <summary>Records, for each method of grain code, the methods that it calls and the static constructors that it triggers.</summary>
 internal sealed class CallGraph
 {
     private readonly Dictionary<MethodDefinition, HashSet<MethodDefinition>> _callees = [];
@@ -16,9 +14,7 @@ internal sealed class CallGraph
     public IEnumerable<MethodDefinition> DirectCalleesOf(MethodDefinition caller) =>
         _callees.GetValueOrDefault(caller) ?? [];
 
-    /// <summary>
-    /// Returns all direct and indirect callees of a method. They include the method itself only if it is recursive.
-    /// </summary>
+    /// <summary>Returns all direct and indirect callees of a method. They include the method itself only if it is recursive.</summary>
     /// <param name="isFollowed">Returns false for a method that the search must neither return nor enter.</param>
     public HashSet<MethodDefinition> CalleesOf(MethodDefinition start, Func<MethodDefinition, bool>? isFollowed = null)
     {

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Weaver;
 
-/// <summary>
-/// Finds the fields of a grain that are not stored, and that would have a wrong value from the second call on.
-/// </summary>
+/// <summary>Finds the fields of a grain that are not stored, and that would have a wrong value from the second call on.</summary>
 /// <remarks>
 /// Each call of a replicated grain creates a new instance: it runs the constructor, and loads the stored fields only
 /// afterwards. OnActivateAsync runs only before the grain's first call. All replicas would agree on the resulting

@@ -55,9 +55,7 @@ internal sealed class FieldChanges(TypeHierarchy types)
             .FirstOrDefault(static use => StoresInto(use.Site.Instruction, use.Index))
             .Site;
 
-    /// <summary>
-    /// Finds where a collection is handed on with a writable type, to a place that the search cannot follow.
-    /// </summary>
+    /// <summary>Finds where a collection is handed on with a writable type, to a place that the search cannot follow.</summary>
     /// <inheritdoc cref="FindChange"/>
     public InstructionSite? FindEscape(FieldDefinition field, Func<MethodDefinition, bool> isSearched) =>
         IsReadOnly(field.FieldType)
@@ -133,9 +131,7 @@ internal sealed class FieldChanges(TypeHierarchy types)
         };
     }
 
-    /// <summary>
-    /// True for the methods of strings, and for the call by which an async method returns its result.
-    /// </summary>
+    /// <summary>True for the methods of strings, and for the call by which an async method returns its result.</summary>
     private static bool OnlyReadsArguments(MethodReference called) =>
         called is { DeclaringType.Name: nameof(String), Name: not nameof(string.CopyTo) } or { Name: "SetResult" };
 
@@ -145,9 +141,7 @@ internal sealed class FieldChanges(TypeHierarchy types)
     private static bool IsOfPlatform(MethodReference called) =>
         called.DeclaringType.IsArray || called.Resolve()?.Module.IsPlatform() != false;
 
-    /// <summary>
-    /// True for a method of .NET that changes the argument with this index. Any receiver has index 0.
-    /// </summary>
+    /// <summary>True for a method of .NET that changes the argument with this index. Any receiver has index 0.</summary>
     private static bool IsMutator(MethodReference called, int index) =>
         called.DeclaringType.IsArray
             ? index == 0 && called.Name == "Set"
@@ -167,9 +161,7 @@ internal sealed class FieldChanges(TypeHierarchy types)
                     )
                 );
 
-    /// <summary>
-    /// The instructions that load a value again, after an instruction has stored, passed or returned it.
-    /// </summary>
+    /// <summary>The instructions that load a value again, after an instruction has stored, passed or returned it.</summary>
     private IEnumerable<InstructionSite> CopiesOf(
         InstructionSite use,
         int index,

@@ -12,9 +12,7 @@ internal sealed class FieldRules(TypeHierarchy types)
     /// <summary>The classes of the injected services, each with a grain that needs it.</summary>
     public Dictionary<TypeDefinition, TypeDefinition> Services { get; } = [];
 
-    /// <summary>
-    /// Records the services that are injected into a class, and recursively the services of those services.
-    /// </summary>
+    /// <summary>Records the services that are injected into a class, and recursively the services of those services.</summary>
     public void AddServicesOf(TypeDefinition consumer, TypeDefinition grain)
     {
         var injected = consumer.InjectedParameters().Select(static parameter => ServiceOf(parameter.ParameterType));
@@ -31,9 +29,7 @@ internal sealed class FieldRules(TypeHierarchy types)
 
     public bool IsService(TypeReference type) => type.Resolve() is { } definition && Services.ContainsKey(definition);
 
-    /// <summary>
-    /// Warns about an injected delegate or mutable object of .NET, whose content the build cannot see.
-    /// </summary>
+    /// <summary>Warns about an injected delegate or mutable object of .NET, whose content the build cannot see.</summary>
     public Violation? CheckInjected(ParameterDefinition parameter)
     {
         var type = ServiceOf(parameter.ParameterType);
@@ -128,9 +124,7 @@ internal sealed class FieldRules(TypeHierarchy types)
             $"'{Rules.NameOf(changer)}' changes the static '{Rules.NameOf(field)}', which the replicas neither share nor store. Keep the value in State."
         );
 
-    /// <summary>
-    /// True for a table: an array or a collection of .NET whose elements are immutable, or are tables too.
-    /// </summary>
+    /// <summary>True for a table: an array or a collection of .NET whose elements are immutable, or are tables too.</summary>
     private bool IsTable(TypeReference type) =>
         (type.IsArray || type.Namespace is "System.Collections.Generic" or "System.Collections.ObjectModel")
         && (type is ArrayType array ? [array.ElementType] : type.TypeArguments()).All(element =>
@@ -164,9 +158,7 @@ internal sealed class FieldRules(TypeHierarchy types)
     private static bool HoldsDelegate(TypeReference type) =>
         type.Parts().Any(static part => part.Resolve()?.IsDelegate() == true);
 
-    /// <summary>
-    /// Unwraps <c>IEnumerable&lt;T&gt;</c>, for which dependency injection supplies all services of type T.
-    /// </summary>
+    /// <summary>Unwraps <c>IEnumerable&lt;T&gt;</c>, for which dependency injection supplies all services of type T.</summary>
     private static TypeReference ServiceOf(TypeReference parameter) =>
         parameter.Name == "IEnumerable`1" ? parameter.TypeArguments()[0] : parameter;
 

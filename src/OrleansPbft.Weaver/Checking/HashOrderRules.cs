@@ -6,9 +6,7 @@ namespace OrleansPbft.Weaver;
 /// </summary>
 internal static class HashOrderRules
 {
-    /// <summary>
-    /// Checks the uses of the value that an instruction pushes. Call <c>SimplifyMacros</c> on the method first.
-    /// </summary>
+    /// <summary>Checks the uses of the value that an instruction pushes. Call <c>SimplifyMacros</c> on the method first.</summary>
     public static Violation? Check(MethodDefinition method, Instruction producer)
     {
         var type = (producer.OpCode.Code, producer.Operand) switch

@@ -51,9 +51,7 @@ internal static class OperandStack
         ];
     }
 
-    /// <summary>
-    /// Finds instructions, after expanding short forms such as <c>ldloc.0</c> so that they have explicit operands.
-    /// </summary>
+    /// <summary>Finds instructions, after expanding short forms such as <c>ldloc.0</c> so that they have explicit operands.</summary>
     public static IEnumerable<InstructionSite> Find(MethodDefinition method, Func<Instruction, bool> isSought)
     {
         method.Body.SimplifyMacros();

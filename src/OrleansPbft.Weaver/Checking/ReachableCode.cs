@@ -57,9 +57,7 @@ internal sealed class ReachableCode(TypeHierarchy types)
             AddStructs(field.FieldType, origin);
     }
 
-    /// <summary>
-    /// Adds the structs among a type and its type arguments, because a struct can exist without a constructor call.
-    /// </summary>
+    /// <summary>Adds the structs among a type and its type arguments, because a struct can exist without a constructor call.</summary>
     public void AddStructs(TypeReference type, Origin origin)
     {
         foreach (var part in type.UserParts().Where(static part => part.IsValueType))
@@ -85,9 +83,7 @@ internal sealed class ReachableCode(TypeHierarchy types)
         }
     }
 
-    /// <summary>
-    /// Adds methods that are called by reflection, of a type and of the types that its fields can hold.
-    /// </summary>
+    /// <summary>Adds methods that are called by reflection, of a type and of the types that its fields can hold.</summary>
     public void AddReflected(TypeReference data, Func<MethodDefinition, bool> isCalled, Origin origin)
     {
         foreach (
@@ -163,8 +159,6 @@ internal sealed class ReachableCode(TypeHierarchy types)
 /// <param name="Location">The last place in the project's own source on the call path to the method.</param>
 internal sealed record Origin(TypeDefinition Grain, SourceLocation Location)
 {
-    /// <summary>
-    /// The injected service, if only its constructor leads to the method; null if a grain call leads there.
-    /// </summary>
+    /// <summary>The injected service, if only its constructor leads to the method; null if a grain call leads there.</summary>
     public TypeDefinition? Service { get; init; }
 }

@@ -59,9 +59,7 @@ internal static class Rules
     public static bool IsWarning(string rule) =>
         rule is Rounding or Globalization or ProcessState or Unknown or HashOrder or Backtracking;
 
-    /// <summary>
-    /// Creates the violation of a rule by a member or type. Without advice, the rule's default advice is given.
-    /// </summary>
+    /// <summary>Creates the violation of a rule by a member or type. Without advice, the rule's default advice is given.</summary>
     public static Violation Refuse(string rule, MemberReference member, string? advice = null) =>
         new(rule, $"'{NameOf(member)}' {Texts[rule].Reason}. {advice ?? Texts[rule].Advice}")
         {
@@ -92,9 +90,7 @@ internal static class Rules
         ?? member.Name;
 }
 
-/// <summary>
-/// A breach of a rule by grain code. Together with a source location, it becomes an error or a warning.
-/// </summary>
+/// <summary>A breach of a rule by grain code. Together with a source location, it becomes an error or a warning.</summary>
 internal sealed record Violation(string Rule, string Message)
 {
     /// <summary>The key for removing duplicates: a statement gets one diagnostic for each cause.</summary>

@@ -8,9 +8,7 @@ internal sealed class SourceMap(ModuleDefinition module, IReadOnlyList<string> f
     /// <summary>The assembly's file, as the location of diagnostics that have no source line.</summary>
     public SourceLocation Assembly { get; } = new(module.FileName);
 
-    /// <summary>
-    /// Finds the statement that contains an instruction; null in another assembly, and in code without a source.
-    /// </summary>
+    /// <summary>Finds the statement that contains an instruction; null in another assembly, and in code without a source.</summary>
     public SourceLocation? Find(MethodDefinition method, Instruction? instruction = null)
     {
         if (method.Module != module)

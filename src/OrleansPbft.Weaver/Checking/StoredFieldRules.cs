@@ -132,9 +132,7 @@ internal sealed class StoredFieldRules
     /// <summary>
     /// True if a copy of a value would not equal the original. The runtime's <c>ValueEquality</c> has the same rule.
     /// </summary>
-    /// <remarks>
-    /// Members of the application's own types are not followed here, because the caller checks those types too.
-    /// </remarks>
+    /// <remarks>Members of the application's own types are not followed here, because the caller checks those types too.</remarks>
     private bool HasIdentity(TypeDefinition type)
     {
         if (type.IsAbstract)

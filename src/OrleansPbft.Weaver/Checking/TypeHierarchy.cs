@@ -6,9 +6,7 @@ internal sealed class TypeHierarchy(ModuleDefinition project)
     private readonly Dictionary<TypeDefinition, HashSet<TypeDefinition>> _ancestors = [];
     private readonly Dictionary<TypeDefinition, TypeDefinition[]> _descendants = [];
 
-    /// <summary>
-    /// The project, and the libraries that it uses at any depth, except .NET, Orleans and OrleansPbft.
-    /// </summary>
+    /// <summary>The project, and the libraries that it uses at any depth, except .NET, Orleans and OrleansPbft.</summary>
     public IReadOnlyList<ModuleDefinition> Modules => field ??= FindModules();
 
     /// <summary>

@@ -3,16 +3,12 @@ namespace OrleansPbft.Weaver;
 /// <summary>Checks the calls from grain code to the application's own methods, and to third-party libraries.</summary>
 internal sealed class UserCallRules(TypeHierarchy types)
 {
-    /// <summary>
-    /// True if the call goes to another replicated grain. That grain is checked when its own project is built.
-    /// </summary>
+    /// <summary>True if the call goes to another replicated grain. That grain is checked when its own project is built.</summary>
     public bool IsGrainCall(MethodDefinition called) =>
         called.DeclaringType is { IsInterface: true } type
         && (types.Inherits(type, "Orleans.IRemindable") || types.DescendantsOf(type).Any(types.IsReplicated));
 
-    /// <summary>
-    /// True for a call of a grain observer. The observer usually runs in a client, whose code needs no check.
-    /// </summary>
+    /// <summary>True for a call of a grain observer. The observer usually runs in a client, whose code needs no check.</summary>
     public bool IsObserverCall(MethodDefinition called) =>
         called.DeclaringType is { IsInterface: true } type && types.IsObserver(type);
 

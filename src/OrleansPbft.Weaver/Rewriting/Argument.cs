@@ -8,9 +8,7 @@ internal sealed record Argument(string Name, TypeReference Type)
     /// <summary>True if the stack has the address of the value, as for the receiver of a struct's method.</summary>
     public bool IsAddress { get; init; }
 
-    /// <summary>
-    /// True if the parameter's declared type is a type parameter, so that the method cannot look inside the value.
-    /// </summary>
+    /// <summary>True if the parameter's declared type is a type parameter, so that the method cannot look inside the value.</summary>
     public bool IsOpaque { get; init; }
 
     /// <summary>
@@ -21,9 +19,7 @@ internal sealed record Argument(string Name, TypeReference Type)
 
     public bool IsInteger => Type.MetadataType is MetadataType.Int32 or MetadataType.Int64;
 
-    /// <summary>
-    /// True for a string, a collection or another value whose size can determine the work of a method.
-    /// </summary>
+    /// <summary>True for a string, a collection or another value whose size can determine the work of a method.</summary>
     public bool HasSize =>
         Type.FullName is "System.String" or "System.Numerics.BigInteger"
         || (

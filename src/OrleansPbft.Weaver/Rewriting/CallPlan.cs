@@ -41,9 +41,7 @@ internal sealed class CallPlan
 
     public IReadOnlyList<Hook> Hooks { get; }
 
-    /// <summary>
-    /// The overload to call instead, whose additional comparer or style a hook supplies; null for none.
-    /// </summary>
+    /// <summary>The overload to call instead, whose additional comparer or style a hook supplies; null for none.</summary>
     public MethodDefinition? Overload { get; }
 
     /// <summary>The method of OrleansPbft to call instead; null to call .NET.</summary>

@@ -115,9 +115,7 @@ internal sealed class CountedMethod(MethodDefinition method, RuntimeLibrary runt
         }
     }
 
-    /// <summary>
-    /// Inserts a call before the first instruction, and stores its result. Jumps to that instruction skip the call.
-    /// </summary>
+    /// <summary>Inserts a call before the first instruction, and stores its result. Jumps to that instruction skip the call.</summary>
     private void Begin(VariableDefinition result, params IEnumerable<Instruction> call)
     {
         var first = _body.Instructions[0];

@@ -43,9 +43,7 @@ internal sealed class ModuleRewriter(ModuleDefinition module, RuntimeLibrary run
         MarkAsRewritten(module);
     }
 
-    /// <summary>
-    /// Counts the matching code of a <c>[GeneratedRegex]</c>, including each time that it backtracks.
-    /// </summary>
+    /// <summary>Counts the matching code of a <c>[GeneratedRegex]</c>, including each time that it backtracks.</summary>
     /// <remarks>
     /// That code passes the whole rest of the input to each search, which mostly ends after a few characters. So the
     /// allow-list's price for reading a span would be far too high.

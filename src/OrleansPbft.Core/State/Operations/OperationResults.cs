@@ -13,9 +13,7 @@ internal static class OperationResults
     /// <summary>The bit in the status of an operation that has no entry in the ledger.</summary>
     internal const byte Unrecorded = 0x80;
 
-    /// <summary>
-    /// The fewest bytes for the results of <paramref name="operations"/> operations: none of them has any data.
-    /// </summary>
+    /// <summary>The fewest bytes for the results of <paramref name="operations"/> operations: none of them has any data.</summary>
     public static int MinBytes(int operations) => HeaderBytes + (operations * ResultHeaderBytes);
 
     /// <summary>Reads results. Returns false if the bytes are not canonical.</summary>

@@ -8,9 +8,7 @@ namespace OrleansPbft.Core;
 /// </remarks>
 internal static class Work
 {
-    /// <summary>
-    /// The cost of an operation that is rejected or fails. It is high because throwing an exception is slow.
-    /// </summary>
+    /// <summary>The cost of an operation that is rejected or fails. It is high because throwing an exception is slow.</summary>
     public const int OfFailure = 16 << 10;
 
     /// <summary>How many bytes of stored keys and values the key-value store may read for one unit.</summary>
@@ -22,9 +20,7 @@ internal static class Work
     /// </summary>
     public const int SeekBytes = 1024;
 
-    /// <summary>
-    /// What a scan costs for its start and for each row, because it may have to seek past tombstones each time.
-    /// </summary>
+    /// <summary>What a scan costs for its start and for each row, because it may have to seek past tombstones each time.</summary>
     public const int OfScannedRow = 1024;
 
     /// <summary>Reading or writing one entry of the list of clients.</summary>

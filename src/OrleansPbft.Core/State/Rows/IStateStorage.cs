@@ -28,9 +28,7 @@ internal interface IStateStorage
     /// <summary>Everything that was written so far.</summary>
     IRowReader Current { get; }
 
-    /// <summary>
-    /// A counter that grows whenever any thread finds damage, which means stored rows that are unreadable or wrong.
-    /// </summary>
+    /// <summary>A counter that grows whenever any thread finds damage, which means stored rows that are unreadable or wrong.</summary>
     long Damage { get; }
 
     /// <summary>The disk's last error message about damage, for the operator; null if there was none.</summary>

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// The keys from <paramref name="From"/> (inclusive) to <paramref name="To"/> (exclusive), in byte order.
-/// </summary>
+/// <summary>The keys from <paramref name="From"/> (inclusive) to <paramref name="To"/> (exclusive), in byte order.</summary>
 /// <param name="To">The first key beyond the range; null if the range has no end.</param>
 internal readonly record struct KeyRange(byte[] From, byte[]? To)
 {

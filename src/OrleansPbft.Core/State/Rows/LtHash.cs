@@ -50,9 +50,7 @@ internal sealed class LtHash
     /// <summary>The BLAKE3 digest of <see cref="Encoded"/>, as a short stand-in for the 2,048 bytes.</summary>
     public Digest Checksum => ContentDescriptor.Of(Encoded).Digest;
 
-    /// <summary>
-    /// Adds one element: the number of a state's table, followed by the bytes of a row of that table.
-    /// </summary>
+    /// <summary>Adds one element: the number of a state's table, followed by the bytes of a row of that table.</summary>
     public void Add(byte table, ReadOnlySpan<byte> bytes) => Change(table, bytes, isRemoval: false);
 
     public void Remove(byte table, ReadOnlySpan<byte> bytes) => Change(table, bytes, isRemoval: true);

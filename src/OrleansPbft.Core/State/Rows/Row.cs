@@ -4,9 +4,7 @@ namespace OrleansPbft.Core;
 /// One immutable entry in a table of the replicated state: a key, a value, and a version number whose meaning the
 /// table's owner chooses. In a list of changes, a row can also stand for the removal of its key.
 /// </summary>
-/// <remarks>
-/// Encoded: key's length (u16) ‖ value's length (u32, all ones for a removal) ‖ version (i64) ‖ key ‖ value.
-/// </remarks>
+/// <remarks>Encoded: key's length (u16) ‖ value's length (u32, all ones for a removal) ‖ version (i64) ‖ key ‖ value.</remarks>
 internal readonly struct Row
 {
     public const int HeadBytes = sizeof(ushort) + sizeof(uint) + sizeof(long);
@@ -110,9 +108,7 @@ internal readonly struct Row
         return !row.IsRemoval || row.Version == 0;
     }
 
-    /// <summary>
-    /// Decodes the output of <see cref="EncodeAll"/>. Returns null if the bytes are malformed or contain a removal.
-    /// </summary>
+    /// <summary>Decodes the output of <see cref="EncodeAll"/>. Returns null if the bytes are malformed or contain a removal.</summary>
     public static List<Row>? DecodeAll(ReadOnlySpan<byte> bytes)
     {
         List<Row> rows = [];

@@ -65,9 +65,7 @@ internal sealed record WriteBatch(byte Space, Row[] Rows, KeyRange? Cleared = nu
     }
 }
 
-/// <summary>
-/// A reader that applies in-memory changes on top of another reader, until the storage has those changes.
-/// </summary>
+/// <summary>A reader that applies in-memory changes on top of another reader, until the storage has those changes.</summary>
 internal sealed class RowOverlay(IReadOnlyList<WriteBatch> batches, IRowReader below) : IRowReader
 {
     private volatile Layers _layers = new(batches, below);

@@ -6,9 +6,7 @@ namespace OrleansPbft.Core;
 /// </summary>
 internal interface IClientList
 {
-    /// <summary>
-    /// The service's name in a cluster's list of services, where it follows the application's services.
-    /// </summary>
+    /// <summary>The service's name in a cluster's list of services, where it follows the application's services.</summary>
     const string ServiceName = "Clients";
 
     /// <summary>Describes the names that <see cref="IsName"/> allows, for error messages.</summary>
@@ -23,9 +21,7 @@ internal interface IClientList
             && name.All(static c => char.IsAsciiLetterOrDigit(c) || c is '.' or '-' or '_');
     }
 
-    /// <summary>
-    /// Appends this service to a comma-separated list of services, if the cluster has an access list.
-    /// </summary>
+    /// <summary>Appends this service to a comma-separated list of services, if the cluster has an access list.</summary>
     static string AddTo(string services, bool isListed) => isListed ? $"{services},{ServiceName}" : services;
 
     /// <summary>

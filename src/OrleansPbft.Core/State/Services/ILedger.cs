@@ -6,9 +6,7 @@ namespace OrleansPbft.Core;
 /// </summary>
 internal interface ILedger
 {
-    /// <summary>
-    /// The ledger's name in a cluster's list of services, where it follows the application's services.
-    /// </summary>
+    /// <summary>The ledger's name in a cluster's list of services, where it follows the application's services.</summary>
     const string ServiceName = "TransparencyLog";
 
     const string TableName = ServiceName + "/1";
@@ -26,9 +24,7 @@ internal interface ILedger
     /// </summary>
     bool DependsOnProgram(Request request);
 
-    /// <summary>
-    /// Begins to record the operations of <paramref name="request"/>. Returns the index of the next ledger entry.
-    /// </summary>
+    /// <summary>Begins to record the operations of <paramref name="request"/>. Returns the index of the next ledger entry.</summary>
     long Begin(Request request);
 
     /// <summary>Records the operation that has just ended.</summary>

@@ -21,9 +21,7 @@ public sealed class OperationRejectedException : Exception
     public OperationRejectedException(string message)
         : base(message) { }
 
-    /// <summary>
-    /// Refuses with a reason for the client. The client gets only the message, not the inner exception.
-    /// </summary>
+    /// <summary>Refuses with a reason for the client. The client gets only the message, not the inner exception.</summary>
     public OperationRejectedException(string message, Exception innerException)
         : base(message, innerException) { }
 }

@@ -12,9 +12,7 @@ internal readonly struct RequestAdmission(ReplicatedState state)
 
     private Instant LastTimestamp => state.LastTimestamp;
 
-    /// <summary>
-    /// Returns the reply to a request that was executed or never will be. Null if it may still be executed.
-    /// </summary>
+    /// <summary>Returns the reply to a request that was executed or never will be. Null if it may still be executed.</summary>
     /// <remarks>
     /// These replies need no ordering, even at a replica that lags behind. An executed request stays executed, and
     /// session windows and the agreed time only move forward.
@@ -41,9 +39,7 @@ internal readonly struct RequestAdmission(ReplicatedState state)
         return Reply.Refuse(request, view, status, AgreedTimeEncoding.Encode(LastTimestamp, _options), self);
     }
 
-    /// <summary>
-    /// Returns the reply to a request that a batch with this agreed time does not execute; else null.
-    /// </summary>
+    /// <summary>Returns the reply to a request that a batch with this agreed time does not execute; else null.</summary>
     /// <param name="opening">How many other sessions may be opened before the request.</param>
     public Reply? FindAnswer(Request request, Instant time, View view, ReplicaId self, int opening = 0)
     {

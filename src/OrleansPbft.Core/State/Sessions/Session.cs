@@ -9,9 +9,7 @@ internal enum RequestState
     /// <summary>Executed; the reply is kept.</summary>
     Executed,
 
-    /// <summary>
-    /// The number is older than the session's window. The request was executed long ago, or never will be.
-    /// </summary>
+    /// <summary>The number is older than the session's window. The request was executed long ago, or never will be.</summary>
     BelowWindow,
 }
 

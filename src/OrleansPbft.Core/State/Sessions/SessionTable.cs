@@ -61,9 +61,7 @@ internal sealed class SessionTable(ProtocolOptions options)
     /// <inheritdoc cref="ReplicatedState.OutcomeChain"/>
     public Digest OutcomeChain { get; set; }
 
-    /// <summary>
-    /// All sessions as rows, with <see cref="RemovedUpTo"/> and the last released session as its header.
-    /// </summary>
+    /// <summary>All sessions as rows, with <see cref="RemovedUpTo"/> and the last released session as its header.</summary>
     public StateTable State
     {
         get
@@ -79,9 +77,7 @@ internal sealed class SessionTable(ProtocolOptions options)
         }
     }
 
-    /// <summary>
-    /// Restores the table from its <see cref="State"/>, and takes over the rows. Null if they are not valid.
-    /// </summary>
+    /// <summary>Restores the table from its <see cref="State"/>, and takes over the rows. Null if they are not valid.</summary>
     public static SessionTable? From(StateTable rows, ProtocolOptions options)
     {
         var header = new WireReader(rows.Header.ToArray());

@@ -32,9 +32,7 @@ internal sealed class ChangeSetLog(IStateStorage storage, long minBytes)
     /// <summary>The oldest checkpoint from which a peer is catching up; null for none.</summary>
     public SequenceNumber? NeededAfter { get; set; }
 
-    /// <summary>
-    /// The storage key under which <see cref="Bytes"/> is saved, in the <see cref="Row.Version"/> field.
-    /// </summary>
+    /// <summary>The storage key under which <see cref="Bytes"/> is saved, in the <see cref="Row.Version"/> field.</summary>
     private static ReadOnlySpan<byte> SizeKey => "history"u8;
 
     /// <inheritdoc cref="IRowReader.Get"/>

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// A key's row at the last checkpoint, and its row now. A <see cref="Row.Removal"/> stands for an absent row.
-/// </summary>
+/// <summary>A key's row at the last checkpoint, and its row now. A <see cref="Row.Removal"/> stands for an absent row.</summary>
 internal readonly record struct RowChange(Row Before, Row After);
 
 /// <summary>

@@ -29,9 +29,7 @@ internal readonly record struct StateHeader(Instant Timestamp, ImmutableArray<St
     /// <summary>The previous checkpoint; the default value for a cluster's first state.</summary>
     public CheckpointId Previous { get; init; }
 
-    /// <summary>
-    /// The length and digest of the <see cref="ChangeSet"/> that leads from the previous checkpoint to this state.
-    /// </summary>
+    /// <summary>The length and digest of the <see cref="ChangeSet"/> that leads from the previous checkpoint to this state.</summary>
     public ContentDescriptor Changes { get; init; }
 
     /// <summary>

@@ -20,9 +20,7 @@ internal sealed record StateRange(byte Table, KeyRange Keys, long Count, long Si
     /// </summary>
     public LtHash? Hash { get; init; }
 
-    /// <summary>
-    /// The cost of reading and hashing the range, in bytes. It decides whether the range is split or merged.
-    /// </summary>
+    /// <summary>The cost of reading and hashing the range, in bytes. It decides whether the range is split or merged.</summary>
     public long Weight => WeightOf(Count, Size);
 
     public static long WeightOf(long count, long size) => size + (count * RowWeight);

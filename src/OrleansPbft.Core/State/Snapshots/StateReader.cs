@@ -6,9 +6,7 @@ namespace OrleansPbft.Core;
 /// Reads the chunks of <see cref="StateSnapshot.ReadAll"/>, and verifies each before its use. The chunks are the
 /// state's header, its range index, and then the contents of each range.
 /// </summary>
-/// <remarks>
-/// Only the range index and one range are in memory at a time, so the state can be larger than memory.
-/// </remarks>
+/// <remarks>Only the range index and one range are in memory at a time, so the state can be larger than memory.</remarks>
 internal sealed class StateReader : IDisposable
 {
     private readonly IEnumerator<Chunk> _chunks;

@@ -50,9 +50,7 @@ internal sealed class StateSnapshot(
         return new(default, header, ranges, new([], MemoryRows.Empty), storage);
     }
 
-    /// <summary>
-    /// Returns this state with some tables emptied, as the base on which a new cluster's first state is built.
-    /// </summary>
+    /// <summary>Returns this state with some tables emptied, as the base on which a new cluster's first state is built.</summary>
     /// <param name="tables">The indexes of the tables to empty. Negative indexes are ignored.</param>
     public StateSnapshot Without(params int[] tables) =>
         new(
@@ -87,9 +85,7 @@ internal sealed class StateSnapshot(
             storage
         );
 
-    /// <summary>
-    /// Returns the state's tables, in the order of the header. Changes to them do not affect this snapshot.
-    /// </summary>
+    /// <summary>Returns the state's tables, in the order of the header. Changes to them do not affect this snapshot.</summary>
     public StateTable[] OpenTables() => [.. new StateBuffer(this).Tables.Select(static table => new StateTable(table))];
 
     /// <summary>Reads and verifies everything: the header, the range index, and each range that has rows.</summary>

@@ -69,9 +69,7 @@ internal sealed class StateStore
     /// The key of the row that names the stored checkpoint. Version: the sequence number. Value: the state's digest ‖
     /// its header ‖ the CRC-32C of all three (i64).
     /// </summary>
-    /// <remarks>
-    /// Without the CRC, a damaged header would be mistaken for a state that was saved with other options.
-    /// </remarks>
+    /// <remarks>Without the CRC, a damaged header would be mistaken for a state that was saved with other options.</remarks>
     private static ReadOnlySpan<byte> CheckpointKey => "checkpoint"u8;
 
     /// <summary>

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// The rows that one checkpoint interval has changed. Only scans need them sorted, so that is put off.
-/// </summary>
+/// <summary>The rows that one checkpoint interval has changed. Only scans need them sorted, so that is put off.</summary>
 internal sealed class ChangedRows
 {
     /// <summary>The most keys that one scan may have to sort.</summary>

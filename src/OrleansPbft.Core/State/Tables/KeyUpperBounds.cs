@@ -76,9 +76,7 @@ internal sealed class KeyUpperBounds(byte table)
 
     private sealed class Group
     {
-        /// <summary>
-        /// The checkpoint has no greater key in this group. Null until a scan has proven such a bound.
-        /// </summary>
+        /// <summary>The checkpoint has no greater key in this group. Null until a scan has proven such a bound.</summary>
         public byte[]? End { get; set; }
 
         public long Misses { get; set; }

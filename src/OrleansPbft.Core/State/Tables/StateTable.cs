@@ -42,17 +42,13 @@ internal sealed class StateTable
         Rebase(committed);
     }
 
-    /// <summary>
-    /// The part of the state that is not in entries, such as counters. At most <see cref="MaxHeaderBytes"/> bytes.
-    /// </summary>
+    /// <summary>The part of the state that is not in entries, such as counters. At most <see cref="MaxHeaderBytes"/> bytes.</summary>
     public ReadOnlySpan<byte> Header => _header.AsSpan();
 
     /// <summary>How many entries there are.</summary>
     public long Count { get; private set; }
 
-    /// <summary>
-    /// How many bytes count against <see cref="ProtocolOptions.MaxStateMiB"/>: keys, values, and 14 for each entry.
-    /// </summary>
+    /// <summary>How many bytes count against <see cref="ProtocolOptions.MaxStateMiB"/>: keys, values, and 14 for each entry.</summary>
     public long Size { get; private set; }
 
     /// <summary>All rows, in the order of their keys. Unlike <see cref="Scan"/>, this counts no work.</summary>

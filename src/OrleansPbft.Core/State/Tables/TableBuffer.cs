@@ -245,9 +245,7 @@ internal sealed class TableBuffer
     }
 }
 
-/// <summary>
-/// The right of a <see cref="ServiceJob"/> to read a replica's tables, until the replica abandons the job.
-/// </summary>
+/// <summary>The right of a <see cref="ServiceJob"/> to read a replica's tables, until the replica abandons the job.</summary>
 internal sealed class TableLease
 {
     public bool IsRevoked { get; set; }

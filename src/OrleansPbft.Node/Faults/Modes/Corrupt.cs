@@ -1,8 +1,6 @@
 namespace OrleansPbft.Node;
 
-/// <summary>
-/// <see cref="FaultMode.Corrupt"/>: flips one bit in some of the envelopes that the replica sends or forwards.
-/// </summary>
+/// <summary><see cref="FaultMode.Corrupt"/>: flips one bit in some of the envelopes that the replica sends or forwards.</summary>
 internal sealed class Corrupt(BehaviourContext context) : Behaviour(context)
 {
     protected override ReadOnlyMemory<byte>? OnLeaving(ReadOnlyMemory<byte> envelope)

@@ -6,9 +6,7 @@ internal static class CallProblem
     private const int MaxNameLength = 300;
     private const int MaxCauseLength = 1500;
 
-    /// <summary>
-    /// Describes the problem that an event reports. Returns null if the event reports no new problem.
-    /// </summary>
+    /// <summary>Describes the problem that an event reports. Returns null if the event reports no new problem.</summary>
     /// <param name="isReplaying">
     /// Whether the replica is executing its journal. The failures in those batches were reported before the restart.
     /// </param>

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Node;
 
-/// <summary>
-/// Writes one replica's call problems to the metrics, the log and the list of events. Not thread-safe.
-/// </summary>
+/// <summary>Writes one replica's call problems to the metrics, the log and the list of events. Not thread-safe.</summary>
 /// <remarks>
 /// Any client can repeat a non-deterministic call. The metric counts every problem, but log entries and events are
 /// rate-limited.

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Node;
 
-/// <summary>
-/// Keeps one replica's newest call problem of each kind, for its status. One thread adds, and any may read.
-/// </summary>
+/// <summary>Keeps one replica's newest call problem of each kind, for its status. One thread adds, and any may read.</summary>
 internal sealed class RecentCallProblems
 {
     /// <summary>

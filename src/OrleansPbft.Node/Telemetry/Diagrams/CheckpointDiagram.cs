@@ -3,9 +3,7 @@ namespace OrleansPbft.Node;
 /// <summary>Draws the message sequence diagram of a checkpoint (section 4.3 of the PBFT paper).</summary>
 internal static class CheckpointDiagram
 {
-    /// <summary>
-    /// Draws the checkpoint at one sequence number from the send and arrival times that each replica recorded.
-    /// </summary>
+    /// <summary>Draws the checkpoint at one sequence number from the send and arrival times that each replica recorded.</summary>
     /// <param name="timelines">
     /// Indexed by replica. An entry is null if that replica is in another process, or has no record of the checkpoint.
     /// </param>

@@ -5,9 +5,7 @@ namespace OrleansPbft.Node;
 /// <summary>Keeps the newest events of all replicas of this process, in order of time. Thread-safe.</summary>
 internal sealed class RecentEvents(int capacity)
 {
-    /// <summary>
-    /// Retransmissions to the same replica count as one event, unless there is a pause of 10 s between them.
-    /// </summary>
+    /// <summary>Retransmissions to the same replica count as one event, unless there is a pause of 10 s between them.</summary>
     private const long RetransmissionPauseUs = 10_000_000;
 
     private readonly Lock _gate = new(); // guards everything below
@@ -39,9 +37,7 @@ internal sealed class RecentEvents(int capacity)
         }
     }
 
-    /// <summary>
-    /// Gets the retained events whose numbers are above <paramref name="id"/>, oldest first, up to the limit.
-    /// </summary>
+    /// <summary>Gets the retained events whose numbers are above <paramref name="id"/>, oldest first, up to the limit.</summary>
     public RecordedEvent[] After(long id, int limit)
     {
         lock (_gate)

@@ -36,9 +36,7 @@ internal enum EventKind : byte
     Halted, // must stay last, because arrays are sized by its value
 }
 
-/// <summary>
-/// An event at a replica. <see cref="EventFormatter"/> formats the event as a sentence when it is read.
-/// </summary>
+/// <summary>An event at a replica. <see cref="EventFormatter"/> formats the event as a sentence when it is read.</summary>
 /// <param name="Id">The event's number, from 1, assigned by the log.</param>
 /// <param name="At">When the event happened, in microseconds since 1970.</param>
 /// <param name="Sequence">The sequence number that the event concerns, or 0.</param>

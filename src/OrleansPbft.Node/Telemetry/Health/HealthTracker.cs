@@ -9,9 +9,7 @@ internal readonly record struct ReplicaProgress(
     Instant AgreedTime
 );
 
-/// <summary>
-/// Derives one replica's health from the HEALTH messages of its peers (docs/internals/hosts.md#readiness).
-/// </summary>
+/// <summary>Derives one replica's health from the HEALTH messages of its peers (docs/internals/hosts.md#readiness).</summary>
 /// <remarks>
 /// A peer is available if its reports show that it can vote with this replica. A replica is ready if it can vote and
 /// forms a quorum with its available peers. Invariant: while a quorum of correct replicas works, each of them is ready,
@@ -43,9 +41,7 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
 
     private const int KeptFlushes = 9;
 
-    /// <summary>
-    /// A disk counts as slow if its flushes take more than this many times as long as a peer's flushes.
-    /// </summary>
+    /// <summary>A disk counts as slow if its flushes take more than this many times as long as a peer's flushes.</summary>
     private const int SlowFlushFactor = 4;
 
     /// <summary>Flushes up to this time are never slow, because the differences may be noise.</summary>

@@ -131,9 +131,7 @@ internal sealed class ReplicaMetrics(Meter meter) : IDisposable
 
     public Meter Meter => meter;
 
-    /// <summary>
-    /// True if a metrics listener collects the durations of the PBFT phases, such as prepare and commit.
-    /// </summary>
+    /// <summary>True if a metrics listener collects the durations of the PBFT phases, such as prepare and commit.</summary>
     public bool TimesPhases => _phases.Enabled;
 
     /// <summary>Begins the counters of a replica at 0. They keep their sums if an earlier epoch had that replica.</summary>

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Node;
 
-/// <summary>
-/// Keeps a histogram of durations for each recent second, with a relative error of at most 1/16. Not thread-safe.
-/// </summary>
+/// <summary>Keeps a histogram of durations for each recent second, with a relative error of at most 1/16. Not thread-safe.</summary>
 internal sealed class DurationWindow
 {
     // Durations are capped at two hours.

@@ -58,9 +58,7 @@ internal struct SentMessage
     }
 }
 
-/// <summary>
-/// A message of one peer, as its receiver saw it. Times are in microseconds since 1970; 0 means never.
-/// </summary>
+/// <summary>A message of one peer, as its receiver saw it. Times are in microseconds since 1970; 0 means never.</summary>
 internal struct ReceivedMessage
 {
     /// <summary>When the message first arrived.</summary>
@@ -121,8 +119,6 @@ internal static class DigestStart
         return BinaryPrimitives.ReadUInt64BigEndian(bytes);
     }
 
-    /// <summary>
-    /// Eight hexadecimal digits, as <see cref="Digest.ToString"/> writes them; null if the digest is not known.
-    /// </summary>
+    /// <summary>Eight hexadecimal digits, as <see cref="Digest.ToString"/> writes them; null if the digest is not known.</summary>
     public static string? Show(ulong start) => start == 0 ? null : $"{start >> 32:x8}";
 }

@@ -31,9 +31,7 @@ internal sealed class RequestArrivals(int capacity)
 {
     private readonly RequestArrival[] _arrivals = new RequestArrival[capacity];
 
-    /// <summary>
-    /// Records the arrival of a request. The origin is the replica that forwarded it, or below 0 for the client.
-    /// </summary>
+    /// <summary>Records the arrival of a request. The origin is the replica that forwarded it, or below 0 for the client.</summary>
     public void OnArrived(in RequestId id, int origin, long at)
     {
         ref var arrival = ref GetOrReplace(id);

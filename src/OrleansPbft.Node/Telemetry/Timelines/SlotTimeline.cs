@@ -50,9 +50,7 @@ internal sealed class SlotTimeline(int replicas) : Timeline
     /// <summary>The batch's first request, and how it arrived.</summary>
     public RequestArrival First;
 
-    /// <summary>
-    /// The first bytes of the batch's first operation, which are enough to name it.
-    /// </summary>
+    /// <summary>The first bytes of the batch's first operation, which are enough to name it.</summary>
     public ReadOnlySpan<byte> Operation => _operation.AsSpan(0, _operationLength);
 
     /// <summary>A hash of the result in the first reply. It is comparable only within this process.</summary>
@@ -73,9 +71,7 @@ internal sealed class SlotTimeline(int replicas) : Timeline
     /// <summary>If the slot has not committed by this time, the replica is catching up, and leaves <see cref="Trace"/>.</summary>
     public long TraceDueAt { get; set; }
 
-    /// <summary>
-    /// True if the slot was executed in a view before the given view, whose messages are then not recorded.
-    /// </summary>
+    /// <summary>True if the slot was executed in a view before the given view, whose messages are then not recorded.</summary>
     public bool IsOverBefore(long view) => ExecutedAt != 0 && view > View;
 
     /// <summary>

@@ -22,9 +22,7 @@ internal sealed class TrialTimeline(int replicas)
 
     public long EndedAt { get; set; }
 
-    /// <summary>
-    /// The first bytes of the digest of the draft that was ordered; 0 if the slot's batch had no draft.
-    /// </summary>
+    /// <summary>The first bytes of the digest of the draft that was ordered; 0 if the slot's batch had no draft.</summary>
     public ulong OrderedDraft { get; private set; }
 
     /// <summary>True if the replica's last trial was of the draft that was ordered.</summary>

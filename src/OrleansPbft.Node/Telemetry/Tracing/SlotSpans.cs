@@ -41,9 +41,7 @@ internal static class SlotSpans
         return span;
     }
 
-    /// <summary>
-    /// Writes a span for each call of a replicated grain, as a child of the caller's span or of the trial's span.
-    /// </summary>
+    /// <summary>Writes a span for each call of a replicated grain, as a child of the caller's span or of the trial's span.</summary>
     /// <remarks>The spans contain neither grain keys nor error messages, which may be personal data.</remarks>
     public static void WriteCalls(ReplicaId replica, Activity trial, IEnumerable<GrainCallTrace> calls, Instant now)
     {

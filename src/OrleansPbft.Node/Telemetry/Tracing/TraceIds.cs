@@ -4,9 +4,7 @@ using System.Text;
 
 namespace OrleansPbft.Node;
 
-/// <summary>
-/// Computes the ids of traces that all replicas share. Each replica computes the same id, so nobody has to send it.
-/// </summary>
+/// <summary>Computes the ids of traces that all replicas share. Each replica computes the same id, so nobody has to send it.</summary>
 internal static class TraceIds
 {
     /// <summary>

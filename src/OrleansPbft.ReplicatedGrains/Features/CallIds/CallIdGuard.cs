@@ -1,8 +1,6 @@
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>
-/// Ensures that a call id has at most one outcome: a result or a failure (docs/internals/features.md#call-ids).
-/// </summary>
+/// <summary>Ensures that a call id has at most one outcome: a result or a failure (docs/internals/features.md#call-ids).</summary>
 /// <remarks>
 /// Another attempt with the same id may have run, or may run later. So an answer is <em>final</em> only if the id's row
 /// records it, and every other answer has a status which leaves the outcome unknown.

@@ -8,9 +8,7 @@ public sealed class GrainEvent
 
     internal GrainEvent(GrainEventDocument published, ValueReader reader) => (_event, _reader) = (published, reader);
 
-    /// <summary>
-    /// The event's position among all events. Store the position to resume watching after this event.
-    /// </summary>
+    /// <summary>The event's position among all events. Store the position to resume watching after this event.</summary>
     public EventPosition Position => _event.Position;
 
     /// <summary>The time that the replicas agreed on for the call that published the event.</summary>

@@ -25,8 +25,6 @@ internal sealed record TakenWork(RunningCall Call, ScheduledWork Due, ScheduledW
     }
 
     /// <summary>False if the holder's share must not grow by this work. Call <see cref="ChargeHolder"/> first.</summary>
-    /// <remarks>
-    /// The end of a share stays free, because the publisher may use the same share. Held work has its room already.
-    /// </remarks>
+    /// <remarks>The end of a share stays free, because the publisher may use the same share. Held work has its room already.</remarks>
     public bool HasRoom => Work.Hold is not null || !Call.Ordered!.Context.IsStateNearlyFull;
 }

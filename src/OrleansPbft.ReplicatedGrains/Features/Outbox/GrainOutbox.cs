@@ -8,9 +8,7 @@ namespace OrleansPbft;
 [SuppressMessage("Design", "CA1040", Justification = "It names the type of the answer.")]
 public interface IOutboxRequest<TAnswer>;
 
-/// <summary>
-/// Thrown by a member's handler to refuse a request permanently. After any other exception, the handler is retried.
-/// </summary>
+/// <summary>Thrown by a member's handler to refuse a request permanently. After any other exception, the handler is retried.</summary>
 /// <param name="message">The reason that the grain receives, up to 4,000 characters.</param>
 public sealed class OutboxRefusedException(string message) : Exception(message);
 

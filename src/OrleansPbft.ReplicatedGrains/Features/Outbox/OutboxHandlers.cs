@@ -1,8 +1,6 @@
 namespace OrleansPbft;
 
-/// <summary>
-/// One attempt of a member to handle a request that a grain has sent through its <see cref="GrainOutbox"/>.
-/// </summary>
+/// <summary>One attempt of a member to handle a request that a grain has sent through its <see cref="GrainOutbox"/>.</summary>
 public sealed record OutboxContext
 {
     /// <summary>Creates a context, for example to call a handler in a unit test.</summary>
@@ -86,9 +84,7 @@ internal sealed record OutboxHandler(
     Func<OutboxRequest, OutboxContext, ValueReader, Task<MemberAnswer>> RunAsync
 )
 {
-    /// <summary>
-    /// The <c>[Alias]</c> of a request's class, or else its name, qualified by its namespace or enclosing type.
-    /// </summary>
+    /// <summary>The <c>[Alias]</c> of a request's class, or else its name, qualified by its namespace or enclosing type.</summary>
     public static string NameOf(Type request) =>
         $"{TypeNames.NamespaceOf(request)}.{TypeNames.DescribeByAlias(request)}".TrimStart('.');
 

@@ -1,8 +1,6 @@
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>
-/// Records the schemas that calls rely on, and compares new classes with them (docs/internals/values.md#schemas).
-/// </summary>
+/// <summary>Records the schemas that calls rely on, and compares new classes with them (docs/internals/values.md#schemas).</summary>
 /// <remarks>
 /// The first call that stores a kind of value adds it to the schema, because the classes of events are in no signature.
 /// Only calls to a class evaluate its defaults, because that runs the application's constructors.

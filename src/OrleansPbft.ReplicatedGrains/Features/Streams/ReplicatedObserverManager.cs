@@ -2,9 +2,7 @@ using System.Runtime.ExceptionServices;
 
 namespace OrleansPbft;
 
-/// <summary>
-/// A <see cref="ReplicatedObserverManager{TIdentity, TObserver}"/> in which each observer is its own identity.
-/// </summary>
+/// <summary>A <see cref="ReplicatedObserverManager{TIdentity, TObserver}"/> in which each observer is its own identity.</summary>
 /// <typeparam name="TObserver">The interface of an observer, or of a replicated grain.</typeparam>
 public sealed class ReplicatedObserverManager<TObserver> : ReplicatedObserverManager<TObserver, TObserver>
     where TObserver : notnull

@@ -21,9 +21,7 @@ internal sealed class ReplicatedStreamProvider : IStreamProvider, IKeyedServiceP
         ?? throw new NotSupportedException("A replicated grain gets its services through its constructor.");
 }
 
-/// <summary>
-/// A stream as replicated grains see it. Its methods publish or subscribe on behalf of the currently running grain.
-/// </summary>
+/// <summary>A stream as replicated grains see it. Its methods publish or subscribe on behalf of the currently running grain.</summary>
 internal sealed class ReplicatedStream<T>(StreamPath path) : AsyncStream<T>(path)
 {
     public override bool IsRewindable => false;

@@ -76,9 +76,7 @@ internal sealed class StreamReceiver(StreamItem item)
             $"{item.Path} has no observer for the stream {item.Name}. Let its class implement IAsyncObserver<{item.Type}> or IStreamSubscriptionObserver, or give a renamed class [Alias(\"{item.Class}\")]."
         );
 
-    /// <summary>
-    /// Returns the reason why an explicitly subscribed grain may not receive a stream item; null if it may.
-    /// </summary>
+    /// <summary>Returns the reason why an explicitly subscribed grain may not receive a stream item; null if it may.</summary>
     /// <remarks>
     /// The client that made the grain subscribe may have chosen the stream. So the grain must not read more than that
     /// client could.
@@ -105,9 +103,7 @@ internal sealed class StreamReceiver(StreamItem item)
     private bool IsRetired(GrainClasses classes) =>
         classes.Find(GrainPath.Parse(item.Sender!)!.Value.Name)?.FindRetiredEvent(item.Type, item.Class) is not null;
 
-    /// <summary>
-    /// The type as which the subscriber reads the item; null if it has unsubscribed, or only its code could tell.
-    /// </summary>
+    /// <summary>The type as which the subscriber reads the item; null if it has unsubscribed, or only its code could tell.</summary>
     /// <exception cref="OperationRejectedException">The subscriber has no method for the item.</exception>
     private Type? TypeAt(GrainClass subscriber, GrainTransaction transaction)
     {

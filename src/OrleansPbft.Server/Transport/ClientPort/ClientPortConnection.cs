@@ -303,9 +303,7 @@ internal sealed class ClientPortConnection(
         return null;
     }
 
-    /// <summary>
-    /// Hands an authentic request or read to its replica. Drops anything else and returns the reason.
-    /// </summary>
+    /// <summary>Hands an authentic request or read to its replica. Drops anything else and returns the reason.</summary>
     private RejectReason TryAdmit(ReplicaId to, ReadOnlyMemory<byte> envelope, ActivityContext trace)
     {
         if (!gateway.Serves(to))
@@ -406,9 +404,7 @@ internal sealed class ClientPortConnection(
         }
     }
 
-    /// <summary>
-    /// Closes the connection if the client has been idle for too long, or takes too long for one message.
-    /// </summary>
+    /// <summary>Closes the connection if the client has been idle for too long, or takes too long for one message.</summary>
     private void OnTimer()
     {
         if (Volatile.Read(ref _repliesHeld) != _pump.HeldBytes)

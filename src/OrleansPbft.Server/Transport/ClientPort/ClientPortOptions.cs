@@ -29,9 +29,7 @@ internal sealed class ClientPortOptions
     /// <summary>How long a new connection may take until its first authentic request.</summary>
     public TimeSpan FirstRequestTimeout { get; set; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>
-    /// How long a connection may stay idle after its first request. Clients reconnect when they have a new request.
-    /// </summary>
+    /// <summary>How long a connection may stay idle after its first request. Clients reconnect when they have a new request.</summary>
     public TimeSpan IdleTimeout { get; set; } = TimeSpan.FromMinutes(5);
 
     /// <summary>How long a message may take from its first part to its last.</summary>

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// What the client port needs from its silo to reach the replicas. A gateway belongs to one epoch. Thread-safe.
-/// </summary>
+/// <summary>What the client port needs from its silo to reach the replicas. A gateway belongs to one epoch. Thread-safe.</summary>
 internal interface IClientGateway
 {
     /// <summary>The gateway of the silo's current epoch. A connection keeps the gateway with which it began.</summary>

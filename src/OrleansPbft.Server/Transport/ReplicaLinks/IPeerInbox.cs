@@ -1,13 +1,9 @@
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// Receives the envelopes that peers send over their links. Thread-safe. Its methods never wait and never throw.
-/// </summary>
+/// <summary>Receives the envelopes that peers send over their links. Thread-safe. Its methods never wait and never throw.</summary>
 internal interface IPeerInbox
 {
-    /// <summary>
-    /// The socket poller with which the replica's own thread reads the links; null to read them on the thread pool.
-    /// </summary>
+    /// <summary>The socket poller with which the replica's own thread reads the links; null to read them on the thread pool.</summary>
     SocketPoller? Poller => null;
 
     /// <summary>

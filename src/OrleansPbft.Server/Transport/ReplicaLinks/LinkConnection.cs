@@ -54,9 +54,7 @@ internal sealed class LinkConnection
         _timer = time.CreateTimer(static self => ((LinkConnection)self!).OnTick(), this, _tick, _tick);
     }
 
-    /// <summary>
-    /// True for the exceptions that a connection throws when it breaks, is closed, or the other side violates TLS.
-    /// </summary>
+    /// <summary>True for the exceptions that a connection throws when it breaks, is closed, or the other side violates TLS.</summary>
     public static bool IsFailure(Exception exception) =>
         exception
             is IOException
@@ -98,9 +96,7 @@ internal sealed class LinkConnection
         _pump?.Complete();
     }
 
-    /// <summary>
-    /// Reads until the connection has ended. The task completes on the thread pool, never on the replica's thread.
-    /// </summary>
+    /// <summary>Reads until the connection has ended. The task completes on the thread pool, never on the replica's thread.</summary>
     /// <param name="peerEpoch">
     /// The peer's epoch when the connection was opened. Envelopes are discarded while the two sides' epochs differ.
     /// </param>

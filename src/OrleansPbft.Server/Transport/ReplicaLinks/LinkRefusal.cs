@@ -12,17 +12,13 @@ internal enum LinkRefusal
     /// <summary>The peer belongs to another cluster: other keys, service or options.</summary>
     Cluster,
 
-    /// <summary>
-    /// The caller expects another replica at this address, or does not name itself as one of this replica's peers.
-    /// </summary>
+    /// <summary>The caller expects another replica at this address, or does not name itself as one of this replica's peers.</summary>
     Replica,
 
     /// <summary>The peer shows no certificate.</summary>
     NoCertificate,
 
-    /// <summary>
-    /// The key in the peer's certificate differs from the key that the cluster's configuration lists for that peer.
-    /// </summary>
+    /// <summary>The key in the peer's certificate differs from the key that the cluster's configuration lists for that peer.</summary>
     Key,
 
     /// <summary>The peer is in an older or newer epoch, or this silo runs no replica.</summary>
@@ -54,9 +50,7 @@ internal static class LinkRefusals
             _ => StatusCodes.Status403Forbidden,
         };
 
-    /// <summary>
-    /// Describes why a peer refused this silo. Returns null for a duplicate connection, which is normal.
-    /// </summary>
+    /// <summary>Describes why a peer refused this silo. Returns null for a duplicate connection, which is normal.</summary>
     /// <param name="reason">The reason in the peer's header. It may be any text, so it is never logged.</param>
     public static string? Describe(int status, string? reason, LinkRoute route)
     {

@@ -173,9 +173,7 @@ internal sealed class ReplicaLink(
         }
     }
 
-    /// <summary>
-    /// Moves the link to a later epoch. If the link is open, the envelopes that are already queued are still sent.
-    /// </summary>
+    /// <summary>Moves the link to a later epoch. If the link is open, the envelopes that are already queued are still sent.</summary>
     public void Enter(LinkRoute next)
     {
         lock (_gate)

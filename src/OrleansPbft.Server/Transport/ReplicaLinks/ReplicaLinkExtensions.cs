@@ -75,9 +75,7 @@ internal static class ReplicaLinkExtensions
         return listen;
     }
 
-    /// <summary>
-    /// Limits the connections of an endpoint without TLS, and shares that limit fairly among the callers.
-    /// </summary>
+    /// <summary>Limits the connections of an endpoint without TLS, and shares that limit fairly among the callers.</summary>
     /// <remarks>
     /// Every endpoint needs this or <see cref="UsePbftTls"/>, because they also record where each connection comes
     /// from. Without that record, a <see cref="Caller"/> is untrusted unless the request has the operator's bearer

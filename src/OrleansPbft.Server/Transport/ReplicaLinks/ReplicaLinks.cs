@@ -114,9 +114,7 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
         }
     }
 
-    /// <summary>
-    /// Sends an envelope to a peer. Never waits. If there is no room, the oldest waiting envelopes are dropped.
-    /// </summary>
+    /// <summary>Sends an envelope to a peer. Never waits. If there is no room, the oldest waiting envelopes are dropped.</summary>
     /// <param name="envelope">The envelope. It must not change any more.</param>
     /// <param name="trace">The W3C trace context it belongs to, or default.</param>
     /// <exception cref="ArgumentException"><paramref name="to"/> is this replica.</exception>

@@ -29,9 +29,7 @@ internal static class FileNames
 
     public static string OfSegment(long number) => number.ToString("D10", CultureInfo.InvariantCulture) + SegmentSuffix;
 
-    /// <summary>
-    /// Returns the temporary name under which a file is written. After a crash, such a file can safely be deleted.
-    /// </summary>
+    /// <summary>Returns the temporary name under which a file is written. After a crash, such a file can safely be deleted.</summary>
     public static string Unfinished(string name) => name + UnfinishedSuffix;
 
     public static bool IsUnfinished(string name) => name.EndsWith(UnfinishedSuffix, StringComparison.Ordinal);

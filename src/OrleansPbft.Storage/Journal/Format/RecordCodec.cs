@@ -59,9 +59,7 @@ internal sealed class RecordCodec(ClusterId cluster)
         return message;
     }
 
-    /// <summary>
-    /// Writes the body of a record. <paramref name="message"/> is what <see cref="MessageOf"/> returned.
-    /// </summary>
+    /// <summary>Writes the body of a record. <paramref name="message"/> is what <see cref="MessageOf"/> returned.</summary>
     public void Write(Span<byte> destination, in JournalRecord record, IPeerMessage? message)
     {
         var writer = new WireWriter(destination);

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Storage;
 
-/// <summary>
-/// The header that precedes the body of every record in a journal (docs/reference/journal-format.md).
-/// </summary>
+/// <summary>The header that precedes the body of every record in a journal (docs/reference/journal-format.md).</summary>
 /// <remarks>
 /// Little-endian: head checksum (u32), of the 36 bytes that follow ‖ body checksum (u32), of body and padding ‖ body
 /// length (u32) ‖ kind (u8) ‖ 3 zeroes ‖ number (i64) ‖ durable (i64) ‖ nonce of the file (u64). The body is padded
@@ -36,9 +34,7 @@ internal readonly record struct RecordHead(byte Kind, int Length, uint BodyCheck
         BinaryPrimitives.WriteUInt32LittleEndian(destination, Crc32C.Of(destination[4..Bytes]));
     }
 
-    /// <summary>
-    /// Reads a record's head. Returns false if the checksum is wrong, or if the head lacks this file's nonce.
-    /// </summary>
+    /// <summary>Reads a record's head. Returns false if the checksum is wrong, or if the head lacks this file's nonce.</summary>
     public static bool TryRead(ReadOnlySpan<byte> source, ulong nonce, out RecordHead head)
     {
         head = default;

@@ -11,9 +11,7 @@ internal static class RecordKinds
     /// </summary>
     public const byte Snapshot = 16;
 
-    /// <summary>
-    /// A record without a body, whose only purpose is to state in its head that all earlier records are durable.
-    /// </summary>
+    /// <summary>A record without a body, whose only purpose is to state in its head that all earlier records are durable.</summary>
     public const byte Mark = 17;
 
     /// <summary>
@@ -22,9 +20,7 @@ internal static class RecordKinds
     /// </summary>
     public const byte Seal = 18;
 
-    /// <summary>
-    /// A flag on a record that was copied from an earlier segment, so that the earlier segment can be deleted.
-    /// </summary>
+    /// <summary>A flag on a record that was copied from an earlier segment, so that the earlier segment can be deleted.</summary>
     public const byte Repeated = 0x80;
 
     /// <summary>Returns true for records that replicas append.</summary>

@@ -31,9 +31,7 @@ internal readonly record struct SegmentHead(
     int Repeats
 )
 {
-    /// <summary>
-    /// The size of the head. The head fills a whole disk block, so a torn write of a record cannot damage the head.
-    /// </summary>
+    /// <summary>The size of the head. The head fills a whole disk block, so a torn write of a record cannot damage the head.</summary>
     public const int Bytes = 4096;
 
     /// <summary>The version of the format. Journals of other versions are refused.</summary>
@@ -78,9 +76,7 @@ internal readonly record struct SegmentHead(
         return seal;
     }
 
-    /// <summary>
-    /// Returns an error message if the block is an intact head with another format version. Otherwise returns null.
-    /// </summary>
+    /// <summary>Returns an error message if the block is an intact head with another format version. Otherwise returns null.</summary>
     public static string? FindOtherVersion(ReadOnlySpan<byte> block) =>
         FindDamage(block) is null && VersionOf(block) != Version
             ? FormatVersions.DescribeOther("It", VersionOf(block), Version)

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Storage;
 
-/// <summary>
-/// Reads the segments of a replica's journal without locking or changing them, even while the replica runs.
-/// </summary>
+/// <summary>Reads the segments of a replica's journal without locking or changing them, even while the replica runs.</summary>
 /// <param name="stateStorage">The storage of the state database, if it is not that of the journal.</param>
 internal sealed class JournalInspector(IJournalStorage storage, IJournalStorage? stateStorage = null)
 {
@@ -44,9 +42,7 @@ internal sealed class JournalInspector(IJournalStorage storage, IJournalStorage?
         return report;
     }
 
-    /// <summary>
-    /// Enumerates all readable records in order. A damaged segment yields the records that precede the damage.
-    /// </summary>
+    /// <summary>Enumerates all readable records in order. A damaged segment yields the records that precede the damage.</summary>
     /// <inheritdoc cref="Inspect" path="/exception"/>
     public IEnumerable<InspectedRecord> Records()
     {

@@ -219,9 +219,7 @@ internal sealed class JournalLayout
             return found;
         }
 
-        /// <summary>
-        /// Returns the segment's last Snapshot record whose record number is below <paramref name="end"/>.
-        /// </summary>
+        /// <summary>Returns the segment's last Snapshot record whose record number is below <paramref name="end"/>.</summary>
         public SnapshotReference? SnapshotBelow(long end)
         {
             var below = _snapshots.FindLastIndex(snapshot => snapshot.Number < end);

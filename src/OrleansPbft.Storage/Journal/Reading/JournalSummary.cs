@@ -1,8 +1,6 @@
 namespace OrleansPbft.Storage;
 
-/// <summary>
-/// The facts about a journal's existing records that the writer needs in order to continue the journal.
-/// </summary>
+/// <summary>The facts about a journal's existing records that the writer needs in order to continue the journal.</summary>
 internal sealed class JournalSummary
 {
     private readonly List<(long Segment, long Highest)> _segments = [];
@@ -16,9 +14,7 @@ internal sealed class JournalSummary
     /// <summary>How far the batches after the newest saved snapshot can be replayed.</summary>
     public ReplayCoverage Coverage { get; } = new();
 
-    /// <summary>
-    /// The position in the journal, in bytes, at which the checkpoint of the newest snapshot became stable.
-    /// </summary>
+    /// <summary>The position in the journal, in bytes, at which the checkpoint of the newest snapshot became stable.</summary>
     public long SnapshotAt { get; private set; }
 
     /// <summary>How many records were appended by the replica.</summary>

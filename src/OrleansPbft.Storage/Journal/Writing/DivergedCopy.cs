@@ -14,9 +14,7 @@ internal static class DivergedCopy
     /// <summary>The subdirectory of the first copy.</summary>
     public const string First = "diverged-first";
 
-    /// <summary>
-    /// The subdirectory of the latest copy after the first. Each further divergence overwrites this copy.
-    /// </summary>
+    /// <summary>The subdirectory of the latest copy after the first. Each further divergence overwrites this copy.</summary>
     public const string Last = "diverged-last";
 
     /// <summary>Written last, so a copy is complete if it has this file.</summary>
@@ -24,9 +22,7 @@ internal static class DivergedCopy
 
     private const int BufferBytes = 1 << 20;
 
-    /// <summary>
-    /// Copies the journal, and makes the copy durable. Nothing may write to segments or delete files meanwhile.
-    /// </summary>
+    /// <summary>Copies the journal, and makes the copy durable. Nothing may write to segments or delete files meanwhile.</summary>
     /// <exception cref="StorageFullException">
     /// The disk is full. The next call starts the copy from the beginning.
     /// </exception>

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Storage;
 
-/// <summary>
-/// Writes records into segments, flushes them, begins new segments and deletes old ones. One thread at a time.
-/// </summary>
+/// <summary>Writes records into segments, flushes them, begins new segments and deletes old ones. One thread at a time.</summary>
 /// <remarks>
 /// After a <see cref="StorageFullException"/>, the call can be repeated, and continues where it stopped. After any
 /// other failure, the writer must not be used again.
@@ -80,9 +78,7 @@ internal sealed class LogWriter : IDisposable
     /// <summary>How many records are durable. No crash lowers it. Any thread may ask.</summary>
     public long DurableRecords => Volatile.Read(ref _durable);
 
-    /// <summary>
-    /// How many bytes of segments were used so far. The unused rest of a closed segment counts as used.
-    /// </summary>
+    /// <summary>How many bytes of segments were used so far. The unused rest of a closed segment counts as used.</summary>
     public long UsedBytes => _closedBytes + _offset;
 
     /// <summary>How many bytes of records were written.</summary>
@@ -132,9 +128,7 @@ internal sealed class LogWriter : IDisposable
         return snapshot;
     }
 
-    /// <summary>
-    /// Appends a <see cref="RecordKinds.Mark"/>. The mark itself becomes durable with the next flush.
-    /// </summary>
+    /// <summary>Appends a <see cref="RecordKinds.Mark"/>. The mark itself becomes durable with the next flush.</summary>
     /// <remarks>
     /// Without a mark, later damage to the last records would look like a write that a crash had interrupted. The
     /// records would be truncated, and the replica would forget votes that it has sent.

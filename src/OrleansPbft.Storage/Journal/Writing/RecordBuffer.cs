@@ -33,9 +33,7 @@ internal sealed class RecordBuffer
 
     public Pending this[int index] => _records[index];
 
-    /// <summary>
-    /// Adds a record. Write its body to the span that is returned, then call <see cref="ComputeChecksum()"/>.
-    /// </summary>
+    /// <summary>Adds a record. Write its body to the span that is returned, then call <see cref="ComputeChecksum()"/>.</summary>
     /// <exception cref="ArgumentException">
     /// The record would make the buffer exceed the maximum size of an array.
     /// </exception>
@@ -85,9 +83,7 @@ internal sealed class RecordBuffer
         );
     }
 
-    /// <summary>
-    /// The bytes of the records from <paramref name="from"/> up to, but without, <paramref name="to"/>.
-    /// </summary>
+    /// <summary>The bytes of the records from <paramref name="from"/> up to, but without, <paramref name="to"/>.</summary>
     public ReadOnlySpan<byte> Frames(int from, int to) =>
         _bytes.AsSpan(
             _records[from].Offset,

@@ -43,9 +43,7 @@ internal sealed class SnapshotManager(BufferedStateStorage storage, JournalOptio
     /// <summary>Sets the journal, which is told of durable snapshots.</summary>
     public void Attach(ReplicaJournal journal) => _journal = journal;
 
-    /// <summary>
-    /// Tracks an appended record. If the record carries a state, schedules a snapshot when one is due.
-    /// </summary>
+    /// <summary>Tracks an appended record. If the record carries a state, schedules a snapshot when one is due.</summary>
     public void OnAppended(in JournalRecord record, long usedBytes)
     {
         lock (_gate)
@@ -116,9 +114,7 @@ internal sealed class SnapshotManager(BufferedStateStorage storage, JournalOptio
         _journal!.OnStateSaved(snapshot.Sequence);
     }
 
-    /// <summary>
-    /// Returns the last snapshot that <see cref="OnRecordDurable"/> reported, but only once; otherwise null.
-    /// </summary>
+    /// <summary>Returns the last snapshot that <see cref="OnRecordDurable"/> reported, but only once; otherwise null.</summary>
     public SnapshotReference? TakeDurable()
     {
         lock (_gate)
