@@ -26,6 +26,9 @@ internal sealed record Crash(Digest Content, int Call) : IArrayRecord<Crash>
 internal sealed record Marks(string Circle, long Number, Digest Digest, int Version, long Written, Crash[] Crashes)
     : IArrayRecord<Marks>
 {
+    /// <summary>True once the cluster has lacked that entry, until it has the entry again or the operator consents.</summary>
+    public bool IsRolledBack { get; init; }
+
     public static Marks None { get; } = new("", 0, Digest.Zero, 0, 0, []);
 
     public static Marks Map(ref RecordCodec c, Marks? r) =>
@@ -36,7 +39,10 @@ internal sealed record Marks(string Circle, long Number, Digest Digest, int Vers
             c.Of("version"u8, r?.Version),
             c.Of("written"u8, r?.Written),
             c.Of("crashes"u8, r?.Crashes)
-        );
+        )
+        {
+            IsRolledBack = c.Of("isRolledBack"u8, r?.IsRolledBack),
+        };
 }
 
 /// <summary>A host's private store: the circle's rows in plaintext, and its <see cref="Circles.Marks"/>. Thread-safe.</summary>

@@ -152,9 +152,10 @@ internal sealed class Follower(
             isOfOlderCharter
             || (view?.Head.Number ?? 0) < seen.Number
             || (view?.Find(seen.Number)?.After ?? seen.Digest) != seen.Digest
-            || (_status.State == HostState.RolledBack && view?.State.First > seen.Number) // the others have gone on
+            || (seen.IsRolledBack && view?.State.First > seen.Number) // the others have gone on
         )
         {
+            copy.Marks = seen with { IsRolledBack = true };
             Stop(
                 HostState.RolledBack,
                 $"The circle was rolled back: the cluster lacks entry {seen.Number}, which this host has seen settled. It has {view?.Head.Number ?? 0} entries. If the members have recovered the cluster, accept the rollback. Until then, this host answers reads from its own copy."
@@ -170,6 +171,8 @@ internal sealed class Follower(
             return true;
         }
 
+        if (seen.IsRolledBack)
+            copy.Marks = seen with { IsRolledBack = false };
         if (view is null)
         {
             if (keyring.Charters.Find(static one => one.Version == 1) is not { } first)

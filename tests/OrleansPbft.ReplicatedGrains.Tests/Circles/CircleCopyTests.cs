@@ -139,6 +139,25 @@ public sealed class CircleCopyTests : IDisposable
     }
 
     [Fact]
+    public async Task A_restart_is_no_consent_to_a_rollback_that_the_cluster_has_forgotten()
+    {
+        using var circle = new TestCircle();
+        await circle.RunAsync(AgreementAt(circle.Alpha).Charge(1));
+        var backup = circle.Cluster.Export();
+        await circle.RunAsync(AgreementAt(circle.Alpha).Charge(2));
+        circle.Cluster.Import(backup);
+        await circle.SettleAsync();
+
+        var link = new CircleLink(circle.Cluster)
+        {
+            AlterState = static state => state with { First = 9000, Head = state.Head with { Number = 9000 } },
+        };
+        await circle.Start("alpha", link: link).StepAsync(TestContext.Current.CancellationToken);
+
+        Assert.Equal(HostState.RolledBack, circle.Alpha.Status.State);
+    }
+
+    [Fact]
     public async Task A_local_copy_that_was_changed_is_replaced()
     {
         using var circle = new TestCircle();
