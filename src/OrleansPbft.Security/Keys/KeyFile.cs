@@ -21,10 +21,12 @@ public static class KeyFile
     /// </exception>
     /// <exception cref="UnauthorizedAccessException">This user may not create the file.</exception>
     /// <exception cref="ArgumentException"><paramref name="path"/> is null or empty.</exception>
-    public static void Save(string path, KeyPair keyPair)
+    public static void Save(string path, KeyPair keyPair) => Save(path, keyPair, heading: "");
+
+    private static void Save(string path, KeyPair keyPair, string heading)
     {
         using var file = PrivateFiles.Create(path);
-        file.Write(Encoding.ASCII.GetBytes(keyPair.ToPem()));
+        file.Write(Encoding.ASCII.GetBytes(heading + keyPair.ToPem()));
         file.Flush();
         FileSync.Flush(file.SafeFileHandle, path);
         FileSync.FlushDirectory(Path.GetDirectoryName(Path.GetFullPath(path))!);
@@ -45,13 +47,16 @@ public static class KeyFile
     /// </exception>
     /// <exception cref="IOException">The file cannot be read or created.</exception>
     /// <exception cref="UnauthorizedAccessException">This user may not read or create the file.</exception>
-    public static KeyPair LoadOrCreate(string path)
+    public static KeyPair LoadOrCreate(string path) => LoadOrCreate(path, heading: "");
+
+    /// <param name="heading">A line before the key in a new file, which says what the key is for.</param>
+    internal static KeyPair LoadOrCreate(string path, string heading)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(path);
         if (TypedPath.FindProblem("The key file", path) is { } problem)
             throw new ArgumentException(problem, nameof(path));
         if (!Path.Exists(path))
-            CreateIfMissing(Path.GetFullPath(path));
+            CreateIfMissing(Path.GetFullPath(path), heading);
         return Load(path);
     }
 
@@ -115,14 +120,14 @@ public static class KeyFile
         return key?.PublicKey;
     }
 
-    private static void CreateIfMissing(string path)
+    private static void CreateIfMissing(string path, string heading)
     {
         var directory = Directory.CreateDirectory(Path.GetDirectoryName(path)!).FullName;
         var unfinished = $"{path}.{Guid.NewGuid():N}.new";
         try
         {
             using var key = KeyPair.Create();
-            Save(unfinished, key);
+            Save(unfinished, key, heading);
             // On Unix, File.Move checks and then renames, so it can replace a key that another process has just made.
             if (!FileSync.TryLink(unfinished, path))
                 FileSharing.Retry(() => File.Move(unfinished, path));

@@ -13,6 +13,9 @@ namespace OrleansPbft;
 /// </example>
 public sealed class SealingKey : IDisposable
 {
+    /// <summary>Begins each file. Readers get copies of it, so a key that signs must never pass for a sealing key.</summary>
+    private const string Heading = "OrleansPbft sealing key";
+
     private readonly Lock _gate = new();
     private readonly string? _path;
     private volatile ImmutableList<HpkePrivateKey> _keys = []; // the oldest first
@@ -43,7 +46,7 @@ public sealed class SealingKey : IDisposable
     public static SealingKey LoadOrCreate(string path)
     {
         if (!Path.Exists(path))
-            KeyFile.LoadOrCreate(path).Dispose();
+            KeyFile.LoadOrCreate(path, $"{Heading}\n").Dispose();
         return Load(path);
     }
 
@@ -109,7 +112,13 @@ public sealed class SealingKey : IDisposable
         HpkePrivateKey? FindKnown() => _keys.FindLast(key => ids.Contains(key.PublicKey.ClientId));
     }
 
-    private static string Read(string path) => SecretFile.ReadText(path, TextKind.SealingKeys);
+    private static string Read(string path) =>
+        SecretFile.ReadText(path, TextKind.SealingKeys) is var text
+        && text.StartsWith(Heading, StringComparison.Ordinal)
+            ? text
+            : throw new CryptographicException(
+                $"{path} is not a sealing key, because its first line is not '{Heading}'. If it is a key that signs, give it to nobody. 'pbft keys sealing' makes a sealing key in a new file."
+            );
 
     private void Add(string text)
     {

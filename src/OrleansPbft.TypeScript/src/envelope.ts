@@ -72,7 +72,8 @@ export class SealingKey {
   static async fromPem(pem: string): Promise<SealingKey> {
     const suite = await loadSuite();
     const keys = new Map<string, CryptoKeyPair>();
-    for (const block of pem.trim().split(/(?=-----BEGIN )/)) {
+    const blocks = pem.trim().replace(/^OrleansPbft sealing key\s+/, '');
+    for (const block of blocks.split(/(?=-----BEGIN )/)) {
       const imported = await importPKCS8(block, 'ECDH-ES', { extractable: true }).catch(() => undefined);
       const { crv, x = '', y = '', d = '' } = imported ? await exportJWK(imported) : {};
       if (crv !== 'P-256')

@@ -143,7 +143,7 @@ public sealed class SecrecyTests : IAsyncLifetime
     private async Task SendFromConsoleAsync()
     {
         await RunAsync("shop", "keys", "sealing", "shop", PathOf("other.sealing")).Fails("which this file lacks");
-        await RunAsync("shop", "keys", "sealing", "shop", PathOf("shop.pem")).Fails("the authority's own key");
+        await RunAsync("shop", "keys", "sealing", "shop", PathOf("shop.pem")).Fails("is not a sealing key");
         await RunAsync("bank", "keys", "sealing", "shop", PathOf("shop.sealing"))
             .Fails("Only the authority of the domain shop");
         await RunAsync("shop", "keys", "sealing", "shop", PathOf("shop.sealing"), "--rotate").Says("as its number 2");

@@ -83,6 +83,23 @@ public sealed class SealingKeyTests : IDisposable
     }
 
     [Fact]
+    public void A_file_with_a_signing_key_is_neither_used_nor_changed()
+    {
+        var path = Path.Combine(_folder.FullName, "authority.pem");
+        KeyFile.LoadOrCreate(path).Dispose();
+        var before = File.ReadAllText(path);
+
+        Assert.All<Func<string, SealingKey>>([SealingKey.Load, SealingKey.LoadOrCreate, SealingKey.Rotate], open =>
+            Assert.Contains(
+                "If it is a key that signs",
+                Assert.Throws<CryptographicException>(() => open(path)).Message,
+                StringComparison.Ordinal
+            )
+        );
+        Assert.Equal(before, File.ReadAllText(path));
+    }
+
+    [Fact]
     public void A_rotation_keeps_old_values_readable_and_reaches_a_running_reader()
     {
         var path = Path.Combine(_folder.FullName, "sealing.pem");
@@ -96,7 +113,7 @@ public sealed class SealingKeyTests : IDisposable
         Assert.All([running, rotated], key =>
             Assert.Equal((7, 7), (before.OpenJson(key).GetInt32(), after.OpenJson(key).GetInt32()))
         );
-        File.WriteAllText(path, File.ReadAllText(path).Remove(40, 9));
+        File.WriteAllText(path, File.ReadAllText(path).Remove(64, 9));
         Assert.Contains(
             "is not a sealing key",
             Assert.Throws<CryptographicException>(() => SealingKey.Load(path)).Message,
