@@ -38,7 +38,7 @@ internal readonly record struct EndorsedServices(int? Index, int Count, int MaxC
 
     /// <summary>True for a draft that first goes to only f + 1 replicas, because it has many calls or many bytes.</summary>
     public bool IsLarge(Batch draft, ProtocolOptions options) =>
-        CountTried(draft) >= options.LargeDraftCalls || draft.Encoding.Length >= 192 << 10;
+        CountTried(draft) >= options.LargeDraftCalls || draft.Encoding.Length >= 96 << 10;
 
     /// <summary>Counts the calls that replicas try before a batch is proposed.</summary>
     public int CountTried(Batch draft) => TriedRequests(draft).Sum(static request => request.Operations.Length);
