@@ -2,7 +2,7 @@ namespace OrleansPbft.Circles;
 
 /// <summary>Seals the calls of one participant into submissions, and hands out their results. Thread-safe.</summary>
 /// <remarks>
-/// One submission is sent at a time, so the calls that arrive meanwhile share the next one, with its signatures and its
+/// Submissions are sent in rounds, so the calls that arrive meanwhile share the next ones, with their signatures and
 /// votes. If an entry is not agreed, its calls are sent again in halves, so that only the guilty one fails.
 /// </remarks>
 /// <param name="findSeat">Returns null for terms under which no call may be sealed.</param>
@@ -20,7 +20,7 @@ internal sealed class CircleCaller(CircleChannel channel, Func<Terms, Seat?> fin
     private readonly LinkedList<Pending> _queue = [];
     private readonly LinkedList<Pending[]> _retries = [];
     private readonly List<Batch> _admitted = [];
-    private Batch? _sending;
+    private readonly List<Batch> _sending = [];
     private int _requestLimit = MaxRequests;
     private Exception? _lastFailure;
     private bool _isClosed;
@@ -39,7 +39,7 @@ internal sealed class CircleCaller(CircleChannel channel, Func<Terms, Seat?> fin
         get
         {
             lock (_gate)
-                return _admitted.Count > 0 || _sending is not null || _queue.Count > 0 || _retries.Count > 0;
+                return _admitted.Count > 0 || _sending.Count > 0 || _queue.Count > 0 || _retries.Count > 0;
         }
     }
 
@@ -99,7 +99,7 @@ internal sealed class CircleCaller(CircleChannel channel, Func<Terms, Seat?> fin
         }
     }
 
-    /// <summary>Sends the next submission, or the last one again. Returns false if there is nothing to send now. One caller at a time.</summary>
+    /// <summary>Sends the next submissions, or the last ones again. Returns false if there is nothing to send now. One caller at a time.</summary>
     public async Task<bool> SendAsync(CancellationToken cancellationToken)
     {
         try
@@ -110,20 +110,24 @@ internal sealed class CircleCaller(CircleChannel channel, Func<Terms, Seat?> fin
                 || (channel.View ?? await channel.ReadViewAsync(cancellationToken)) is not { State: var state }
             )
                 return false;
-            if (Take(state) is not { } batch)
-                return false;
+            var batches = Take(state);
+            await Task.WhenAll(batches.Select(SendAsync));
+            return batches is not [];
+        }
+        catch (PbftException failure)
+        {
+            _lastFailure = failure;
+            throw;
+        }
+
+        async Task SendAsync(Batch batch)
+        {
             var wasSent = batch.IsSent;
             batch.IsSent = true;
             var admission = await channel.SubmitAsync(batch.Signed, cancellationToken);
             lock (_gate)
                 OnAnswered(batch, admission, wasSent);
             Admitted?.Invoke();
-            return true;
-        }
-        catch (PbftException failure)
-        {
-            _lastFailure = failure;
-            throw;
         }
     }
 
@@ -168,7 +172,7 @@ internal sealed class CircleCaller(CircleChannel channel, Func<Terms, Seat?> fin
         lock (_gate)
         {
             _isClosed = true;
-            var batched = _admitted.Append(_sending).SelectMany(static batch => batch?.Requests ?? []);
+            var batched = _admitted.Concat(_sending).SelectMany(static batch => batch.Requests);
             foreach (var one in _queue.Concat(_retries.SelectMany(static group => group)).Concat(batched))
                 one.TrySetException(new PbftConnectionException("The circle's host or guest has stopped.", one.IsSent));
         }
@@ -182,38 +186,34 @@ internal sealed class CircleCaller(CircleChannel channel, Func<Terms, Seat?> fin
             "The cluster does not know the call any more. It may have been recovered, or the circle has gone far ahead."
         );
 
-    private Batch? Take(QueueState state)
+    private Batch[] Take(QueueState state)
     {
         lock (_gate)
         {
             var seat = findSeat(state.Terms);
-            if (_sending?.Requests.All(static one => one.Task.IsCompleted) == true)
-                _sending = null;
+            _sending.RemoveAll(static batch => batch.Requests.All(static one => one.Task.IsCompleted));
             // The cluster would refuse it now, and its next view ends this wait.
             if (
                 state.Next is not null
                 || (seat is not null && state.ConductOf(seat.Name).Waiting >= CircleLimits.MaxWaitingPerKey)
             )
-                return null;
-            if (
-                _sending is not null
-                || seat is null
-                || _admitted.Count >= MaxAdmitted
-                || TakeRequests() is not [_, ..] requests
+                return [];
+            while (
+                seat is not null && _admitted.Count + _sending.Count < MaxAdmitted && TakeRequests() is [_, ..] requests
             )
-                return _sending;
-
-            var id = Guid.NewGuid();
-            Submission submission = new(
-                id,
-                state.Last,
-                seat.Own.SealCalls(id, Array.ConvertAll(requests, static one => one.Request))
-            );
-            Array.ForEach(requests, static one => one.IsSent = true);
-            return _sending = new(id, seat, requests, channel.Sign(seat.Keys, state.Terms, submission))
             {
-                Id = submission.IdOf(seat.Keys.Signing.PublicKey),
-            };
+                var id = Guid.NewGuid();
+                Submission submission = new(
+                    id,
+                    state.Last,
+                    seat.Own.SealCalls(id, Array.ConvertAll(requests, static one => one.Request))
+                );
+                Array.ForEach(requests, static one => one.IsSent = true);
+                var signed = channel.Sign(seat.Keys, state.Terms, submission);
+                _sending.Add(new(id, seat, requests, signed) { Id = submission.IdOf(signed.Key) });
+            }
+
+            return [.. _sending];
         }
     }
 
@@ -244,7 +244,7 @@ internal sealed class CircleCaller(CircleChannel channel, Func<Terms, Seat?> fin
     private void OnAnswered(Batch batch, Admission admission, bool wasSent)
     {
         _lastFailure = null;
-        if (_sending != batch)
+        if (!_sending.Contains(batch))
             return; // the host has settled it already
         if (admission.Status == AdmissionStatus.Busy)
         {
@@ -252,7 +252,7 @@ internal sealed class CircleCaller(CircleChannel channel, Func<Terms, Seat?> fin
             return;
         }
 
-        _sending = null;
+        _sending.Remove(batch);
         batch.Number = admission.Number;
         if (admission.Status == AdmissionStatus.Admitted)
             _admitted.Add(batch);
@@ -264,8 +264,8 @@ internal sealed class CircleCaller(CircleChannel channel, Func<Terms, Seat?> fin
 
     private Batch? Remove(string id)
     {
-        var batch = _sending?.Id == id ? _sending : _admitted.Find(one => one.Id == id);
-        _sending = _sending == batch ? null : _sending;
+        var batch = _sending.Concat(_admitted).FirstOrDefault(one => one.Id == id);
+        _sending.Remove(batch!);
         _admitted.Remove(batch!);
         Sending.Wake();
         return batch;

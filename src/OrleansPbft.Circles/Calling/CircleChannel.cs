@@ -30,6 +30,8 @@ internal sealed class CircleChannel(IPbftClient cluster, string circle)
 
     public void ForgetView() => _view = null;
 
+    public TimeSpan SubmitTook { get; private set; }
+
     public Signed Sign<T>(CircleKeys keys, Terms terms, T message)
         where T : IStoredRecord<T> => Signed.Create(message, keys.Signing, terms.Digest, cluster.Id);
 
@@ -42,11 +44,12 @@ internal sealed class CircleChannel(IPbftClient cluster, string circle)
 
     public Task<Admission> SubmitAsync(Signed submission, CancellationToken cancellationToken)
     {
-        var encoded = submission.Encode();
+        var (encoded, began) = (submission.Encode(), Stopwatch.GetTimestamp());
         return WriteAsync<Admission>(CallOf(nameof(ICircle.Submit), encoded, After), ViewOf, cancellationToken);
 
         QueueView ViewOf(Admission admission)
         {
+            SubmitTook = Stopwatch.GetElapsedTime(began);
             if (admission.Status == AdmissionStatus.Admitted && CallsAfter != long.MaxValue)
                 _calls[admission.Number] = encoded;
             return admission.View;

@@ -10,6 +10,11 @@ internal sealed record Wish(Terms Current, Terms Next, ImmutableList<CircleKeys>
 /// <remarks>It remembers nothing that it has sent. Each round sends what the newest view lacks, so a lost message needs no other care.</remarks>
 internal sealed class Confirmer(CircleChannel channel, TimeProvider time)
 {
+    private const int SmallBytes = 8 << 10;
+
+    /// <summary>How long a submitter leaves the upload of a large part to the other parties.</summary>
+    private static readonly TimeSpan UploadStagger = TimeSpan.FromSeconds(1);
+
     private static readonly string Build = typeof(Confirmer)
         .Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!
         .InformationalVersion.Split('+')[0];
@@ -71,35 +76,38 @@ internal sealed class Confirmer(CircleChannel channel, TimeProvider time)
             var (outcome, isOldest) = (tried.Outcome, slot.Number == view.Head.Number + 1);
             Vote vote = new(slot.Number, tried.Basis, outcome.Digest, Build);
             vote = alter?.Invoke(vote) ?? vote;
-            if (!slot.Ballots.Contains(new(tried.Voter.Name, vote.Basis, vote.Outcome)))
+            var hasVoted = slot.Ballots.Contains(new(tried.Voter.Name, vote.Basis, vote.Outcome));
+            var votes = slot.Ballots.Count(one => one.Basis == tried.Basis && one.Outcome == outcome.Digest);
+            var isAgreed = isOldest && state.Agreed?.Outcome == outcome.Digest;
+            var isOwn = slot.Entry.Submitter == tried.Voter.Name && state.Voters.Needed > 1;
+            var isSmall = tried.MayTravelWithVote && outcome[0].Body.Length <= SmallBytes;
+            isSettling &= tried.MayTravelWithVote && votes + (hasVoted ? 0 : 1) >= state.Voters.Needed;
+            if (!hasVoted)
             {
-                var signed = channel.Sign(tried.Voter.Keys, tried.Voter.Charter.Terms, vote);
-                // The submitter usually votes first, and the cluster takes the part only from the vote that decides.
-                var isEarly =
-                    slot.Entry.Submitter == tried.Voter.Name && CountVotes(slot, tried) + 1 < state.Voters.Needed;
-                yield return channel.ConfirmAsync(
-                    signed,
-                    tried.MayTravelWithVote && !isEarly ? outcome[0] : null,
-                    cancellationToken
+                // The cluster takes a part only from a vote that decides, so a large one does not travel on the off chance.
+                var isAlone = isOwn && isSmall && isOldest && slot.Number == state.Last && !isSettling;
+                yield return ConfirmAsync(
+                    channel.Sign(tried.Voter.Keys, tried.Voter.Charter.Terms, vote),
+                    isSettling || isSmall ? outcome[0] : null,
+                    isAlone ? TimeSpans.Min(channel.SubmitTook / 2, UploadStagger) : TimeSpan.Zero
                 );
             }
-            else if (isOldest && state.Agreed?.Outcome == outcome.Digest)
-                yield return channel.UploadAsync(outcome[state.Agreed.Parts], cancellationToken);
-            else if (
-                !isOldest
-                && isSettling
-                && tried.MayTravelWithVote
-                && CountVotes(slot, tried) >= state.Voters.Needed
-            )
-                yield return channel.UploadAsync(outcome[0], cancellationToken);
-            else
-                isSettling = false;
-            isSettling &= outcome.Count == 1 && (!isOldest || state.Agreed?.Outcome == outcome.Digest);
+            else if (isOwn && tried.MayTravelWithVote && !isSmall && !(isAgreed && IsOverdue(state.Agreed!)))
+                isSettling = false; // another party uploads it
+            else if (isAgreed || (isSettling && !isOldest))
+                yield return channel.UploadAsync(outcome[isAgreed ? state.Agreed!.Parts : 0], cancellationToken);
             head = tried.After.Head;
         }
 
-        static int CountVotes(Slot slot, TriedEntry tried) =>
-            slot.Ballots.Count(one => one.Basis == tried.Basis && one.Outcome == tried.Outcome.Digest);
+        bool IsOverdue(Agreed agreed) => Instant.Of(time.GetUtcNow()).Since(new(agreed.Time)) >= UploadStagger;
+
+        // The other parties must first read a lone entry. If its submitter's vote were far ahead of theirs, the primary
+        // would hold theirs back to wait for the submitter's next request. As the last, it also saves the submitter a read.
+        async Task ConfirmAsync(Signed vote, Part? part, TimeSpan delay)
+        {
+            await Task.Delay(delay, cancellationToken);
+            await channel.ConfirmAsync(vote, part, cancellationToken);
+        }
     }
 
     private IEnumerable<Task> Approve(QueueState state, CancellationToken cancellationToken)

@@ -54,7 +54,9 @@ internal static class HostSocket
             throw;
         }
 
-        await http.Response.WriteAsJsonAsync(answer, HostProtocol.Json, stop);
+        var body = JsonSerializer.SerializeToUtf8Bytes(answer, HostProtocol.Json);
+        http.Response.ContentLength = body.Length; // the end of a chunked body would take a second write
+        await http.Response.Body.WriteAsync(body, stop);
 
         async Task<bool> WaitAsync()
         {
