@@ -30,7 +30,7 @@ public sealed class CircleKeys : IDisposable
     /// <inheritdoc cref="KeyFile.Load"/>
     public static CircleKeys Load(string path) => new(KeyFile.Load(path));
 
-    /// <inheritdoc cref="KeyFile.LoadOrCreate"/>
+    /// <inheritdoc cref="KeyFile.LoadOrCreate(string)"/>
     public static CircleKeys LoadOrCreate(string path) => new(KeyFile.LoadOrCreate(path));
 
     /// <summary>Overwrites the private keys in memory.</summary>

@@ -42,7 +42,7 @@ public sealed class SealingKey : IDisposable
 
     /// <summary>Reads a key file. If it is missing, first creates it with a new key and mode 0600.</summary>
     /// <inheritdoc cref="Load" path="/returns"/>
-    /// <inheritdoc cref="KeyFile.LoadOrCreate" path="/exception"/>
+    /// <inheritdoc cref="KeyFile.LoadOrCreate(string)" path="/exception"/>
     public static SealingKey LoadOrCreate(string path)
     {
         if (!Path.Exists(path))
