@@ -1,5 +1,4 @@
 using OrleansPbft.Circles;
-using OrleansPbft.Client;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;

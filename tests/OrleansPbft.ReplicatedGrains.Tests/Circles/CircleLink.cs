@@ -1,6 +1,5 @@
 using OrleansPbft.Circles;
 using OrleansPbft.Client;
-using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;

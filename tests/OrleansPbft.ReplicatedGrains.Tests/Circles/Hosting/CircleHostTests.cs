@@ -66,7 +66,7 @@ public sealed class CircleHostTests : IAsyncLifetime
         );
         Assert.Contains(
             "already runs",
-            (await _rig.RunAsync(_rig.HostTask("beta"))).Lines[0],
+            (await CircleRig.RunAsync(_rig.HostTask("beta"))).Lines[0],
             StringComparison.Ordinal
         );
         if (!OperatingSystem.IsWindows())
@@ -146,7 +146,7 @@ public sealed class CircleHostTests : IAsyncLifetime
         const string Second = "charter-2.json";
         await StartAsync("alpha", "beta");
         await _rig.AskAsync("beta", "call", "Contract", "may", "Charge", "9");
-        await _rig.RunAsync(new CircleTask.Keys(_rig.PathOf("alpha"), "alpha", IsNew: true));
+        await CircleRig.RunAsync(new CircleTask.Keys(_rig.PathOf("alpha"), "alpha", IsNew: true));
         var renewed = await _rig.DraftAsync(Second, First, "alpha", "gamma");
 
         await _rig.StartHostAsync("alpha", Second, renewed);
@@ -194,7 +194,7 @@ public sealed class CircleHostTests : IAsyncLifetime
 
     private async Task RefusesWrongStartsAsync()
     {
-        await _rig.RunAsync(new CircleTask.Keys(_rig.PathOf("gamma"), "gamma", IsNew: false));
+        await CircleRig.RunAsync(new CircleTask.Keys(_rig.PathOf("gamma"), "gamma", IsNew: false));
         (CircleTask Task, string Reason)[] starts =
         [
             (_rig.HostTask("beta", First), $"fingerprint {_fingerprint}"),
@@ -207,7 +207,7 @@ public sealed class CircleHostTests : IAsyncLifetime
         ];
         foreach (var (task, reason) in starts)
         {
-            var refusal = await _rig.RunAsync(task).InTime();
+            var refusal = await CircleRig.RunAsync(task).InTime();
             Assert.Null(refusal.Fields);
             Assert.Contains(refusal.Lines, line => line.Contains(reason, StringComparison.Ordinal));
         }

@@ -41,7 +41,8 @@ internal sealed class CircleRig : IAsyncDisposable
         });
     }
 
-    public Task<CircleTaskResult> RunAsync(CircleTask task) => RunAsync(task, static _ => { }, CancellationToken.None);
+    public static Task<CircleTaskResult> RunAsync(CircleTask task) =>
+        RunAsync(task, static _ => { }, CancellationToken.None);
 
     /// <summary>Creates the keys that are missing, and lets the first party draft a charter. The regulator is a guest.</summary>
     /// <returns>The fingerprint.</returns>

@@ -95,7 +95,7 @@ public sealed class FileSiloTests : IDisposable
             add: static silo => silo.AddPbftEndpoints("http://127.0.0.1:0")
         );
 
-    private Task RestoreAsync(IHost silo, string directory) =>
+    private Task<string> RestoreAsync(IHost silo, string directory) =>
         RestoreTests.RestoreAsync(silo, Path.Combine(_root.FullName, directory), isRehearsal: false);
 
     private sealed class RecordingRelay(ICallRelay relay) : ICallRelay
