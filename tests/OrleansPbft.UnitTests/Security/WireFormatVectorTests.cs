@@ -6,7 +6,9 @@ namespace OrleansPbft.Security.Tests;
 /// <summary>Checks that the vectors of tests/vectors/messages.md mean what that file says.</summary>
 public sealed class WireFormatVectorTests : IDisposable
 {
-    private static readonly string[] Page = File.ReadAllLines(Path.Combine(Repository.Root, "tests/vectors/messages.md"));
+    private static readonly string[] Page = File.ReadAllLines(
+        Path.Combine(Repository.Root, "tests/vectors/messages.md")
+    );
 
     private readonly TestKeys _cluster = new();
 
