@@ -104,9 +104,10 @@ public sealed class TlsPolicyTests
     [InlineData(@"\.ECDsa::Verify", nameof(EcdsaSignature))]
     [InlineData(@"\.TlsOptions::|::UseTls\(", nameof(SiloTls))]
     [InlineData(
-        @"\.EC(Dsa|DiffieHellman)::Create\((?![\w.]+ECCurve)|Cryptography\.\w+::Import|::Get(EC\w+|RSA)PublicKey",
+        @"\.EC(Dsa|DiffieHellman)::Create\((?![\w.]+ECCurve)|Cryptography\.(?!Hpke::)\w+::Import|::Get(EC\w+|RSA)PublicKey",
         $"{nameof(KeyPair)} {nameof(PublicKey)}"
     )]
+    [InlineData(@"Cryptography\.Hpke::Import", $"{nameof(HpkePrivateKey)} {nameof(HpkePublicKey)}")]
     public void Only_the_designated_types_make_tls_options_or_handle_keys(string methods, string types)
     {
         var callers = Calls.Value.Where(call => Regex.IsMatch(call.Method, methods)).Select(static call => call.Caller);

@@ -226,6 +226,9 @@ internal static class GrainAttacks
                 )
             )
             .RejectedWith("not signed"),
+        Of("GetSealingKey", "scattered domains", static number => GrainCall.GetSealingKey($"domain{number}")).AsRead(),
+        Of("SetSealingKey", "a signature of another version", static _ => GrainCall.SetSealingKey(WronglySignedKey))
+            .RejectedWith("sign"),
         Of("SetRoles", "32 roles", SetRoles),
         Of("AllowUsers", "32 roles", static number =>
             number % 2 == 0 ? SetRoles(number) : GrainCall.AllowUsers(ClientOf(number - 1), new(OwnDomain, Roles))
@@ -312,6 +315,14 @@ internal static class GrainAttacks
         );
 
     private static GrainCall WriteLater() => Call<WorkloadGrain>("full", nameof(IWorkloadGrain.WriteLater), 10, 2000);
+
+    private static PublishedKey WronglySignedKey => field ??= SignWrongly();
+
+    private static PublishedKey SignWrongly()
+    {
+        using var key = KeyPair.Create();
+        return PublishedKey.Create(OwnDomain, version: 2, key.PublicKey, key) with { Version = 1 };
+    }
 
     private static GrainCall SetRoles(int number) =>
         GrainCall.SetRoles($"{ConsentOf(number)}", ConsentOf(number).Name, Roles);

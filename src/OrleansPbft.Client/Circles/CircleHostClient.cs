@@ -19,9 +19,9 @@ public sealed class CircleHostClient : IPbftClient, IDisposable
     {
         _folder = folder;
         var address = new UnixDomainSocketEndPoint(HostProtocol.SocketOf(folder));
-        _http = new(
-            new SocketsHttpHandler { UseProxy = false, ConnectCallback = (_, stop) => OpenAsync(address, stop) }
-        )
+        var handler = SiloHttp.CreateHandler();
+        (handler.UseProxy, handler.ConnectCallback) = (false, (_, stop) => OpenAsync(address, stop));
+        _http = new(handler)
         {
             BaseAddress = new("http://host"),
             Timeout = Timeout.InfiniteTimeSpan, // the host ends each call in time, and names the silent party

@@ -104,6 +104,7 @@ internal sealed class FailureCodec(IValueSerializer<FailureSurrogate> serializer
             ),
             "no-receipt" => new PbftNoReceiptException(surrogate.LedgerIndex, surrogate.Message),
             "retired-keys" => new PbftRetiredKeysException(surrogate.Message),
+            "sealing" => new PbftSealingException(surrogate.Message),
             "not-listed" => new PbftNotListedException(surrogate.Message, surrogate.MayHaveExecuted),
             "rejected" or "failed" or "not-agreed" or "not-executed" or "not-finished" => new PbftOperationException(
                 surrogate.Status,

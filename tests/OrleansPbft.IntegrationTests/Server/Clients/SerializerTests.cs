@@ -104,6 +104,7 @@ public sealed class SerializerTests : IDisposable
             new PbftOperationException(ExecutionStatus.ResultTooLarge, "large"),
             new PbftNoReceiptException(17, "No quorum has signed."),
             new PbftRetiredKeysException("aged"),
+            new PbftSealingException("damaged"),
             new PbftEventsExpiredException("Account", new(new(128), 3, 1)),
             new PbftRefusedException(429, "busy", "later"),
         ];
