@@ -33,11 +33,12 @@ internal sealed class MeasuredCircle(bool hasProxies) : IDisposable
         string[] program = ["--", "dotnet", Path.GetFullPath(Silos.Grains!.Assembly)];
         await Task.WhenAll(
             Parties.Select(name =>
-                Silos.RunAsClientAsync(["circle", "keys", Silos.PathOf(name), $"--name={name}", .. program])
+                Silos.RunAsClientAsync(["grains", "circle", "keys", Silos.PathOf(name), $"--name={name}", .. program])
             )
         );
         var charter = Silos.PathOf("charter.json");
         var draft = await Silos.RunAsClientAsync([
+            "grains",
             "circle",
             "charter",
             Silos.PathOf(Workload.FirstParty),
@@ -63,7 +64,7 @@ internal sealed class MeasuredCircle(bool hasProxies) : IDisposable
     /// <summary>Returns the host's own process, which is the console's only child.</summary>
     private async Task<Process> StartHostAsync(string folder, string[] options)
     {
-        var console = Silos.BeginAsClient(["circle", "host", folder, .. options]);
+        var console = Silos.BeginAsClient(["grains", "circle", "host", folder, .. options]);
         while (!await IsServingAsync(folder))
         {
             if (console.HasExited)

@@ -2,7 +2,7 @@ using OrleansPbft.ClientConsole.Backups;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>circle: founds, renews and hosts a circle (docs/guides/private-grains.md).</summary>
+/// <summary>grains circle: founds, renews and hosts a circle (docs/guides/private-grains.md).</summary>
 internal static class CircleCommand
 {
     public static Command Create(CommandContext context) =>

@@ -48,7 +48,6 @@ internal sealed class ConsoleRoot : RootCommand
                     .. IfNamed("cluster", ClusterCommand.Create),
                     .. IfNamed("keys", KeysCommand.Create),
                     .. IfNamed("members", MembersCommand.Create),
-                    .. IfNamed("circle", CircleCommand.Create),
                     .. IfNamed("backup", BackupCommand.Create),
                 ]
             ),

@@ -59,7 +59,7 @@ internal sealed class GlobalOptions
         && ValueOf(parse, _timeout) is null
             ? folder
         : throw new UsageException(
-            "With --circle, the host reaches the cluster. Give --endpoint, --config, --key and --timeout to 'circle host' instead."
+            "With --circle, the host reaches the cluster. Give --endpoint, --config, --key and --timeout to 'grains circle host' instead."
         );
 
     /// <summary>Gets the cluster that the command line or the settings name, and the key file to use there.</summary>

@@ -24,6 +24,7 @@ internal static class GrainsCommand
             OutboxCommand.Create(context),
             FailedWorkCommand.Create(context),
             QuarantineCommand.Create(context),
+            CircleCommand.Create(context),
         };
 
     private static Command CreateKeys(CommandContext context)

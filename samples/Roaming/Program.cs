@@ -5,7 +5,7 @@ using Roaming;
 // dotnet run --project samples/Roaming
 //
 // Starts a local cluster, and the hosts of two operators and a regulator. docs/guides/roaming.md continues from there.
-// Each host is this program again, which 'pbft circle host' starts.
+// Each host is this program again, which 'pbft grains circle host' starts.
 if (await CircleHost.RunIfAskedAsync(args))
     return Environment.ExitCode;
 

@@ -48,7 +48,7 @@ internal sealed class Trial(IServer server, IHostApplicationLifetime silo) : Bac
         var hosts = Task.WhenAny(
             Participants.Select(name =>
                 RunAsync(
-                    $"circle host {name} --charter charter.json --fingerprint {charter.Fingerprint} --endpoint {Address} --key {name}.pem",
+                    $"grains circle host {name} --charter charter.json --fingerprint {charter.Fingerprint} --endpoint {Address} --key {name}.pem",
                     stoppingToken
                 )
             )
@@ -70,9 +70,9 @@ internal sealed class Trial(IServer server, IHostApplicationLifetime silo) : Bac
             File.Copy(file, PathOf(Path.GetFileName(file)), overwrite: true);
         KeyFile.LoadOrCreate(PathOf("regulator.pem")).Dispose();
         await Task.WhenAll(Operators.Select(domain => EnrollAsync(domain, stop)));
-        await Task.WhenAll(Participants.Select(name => RunAsync($"circle keys {name} --name {name}", stop)));
+        await Task.WhenAll(Participants.Select(name => RunAsync($"grains circle keys {name} --name {name}", stop)));
         await RunAsync(
-            "circle charter alpha --party alpha/alpha.card.json=billing --party beta/beta.card.json=billing "
+            "grains circle charter alpha --party alpha/alpha.card.json=billing --party beta/beta.card.json=billing "
                 + "--guest regulator/regulator.card.json=regulator",
             stop
         );

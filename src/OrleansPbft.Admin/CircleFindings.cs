@@ -25,7 +25,7 @@ internal static class CircleFindings
                     "rolled-back",
                     null,
                     circle.Problem!,
-                    "Ask the cluster's members whether they have recovered it. If so, 'pbft circle accept-rollback' sets your copy aside, and continues without the lost calls."
+                    "Ask the cluster's members whether they have recovered it. If so, 'pbft grains circle accept-rollback' sets your copy aside, and continues without the lost calls."
                 )
                 {
                     IsError = true,
@@ -67,7 +67,7 @@ internal static class CircleFindings
                     "party-unapproved",
                     null,
                     $"{party.Name} has not approved the renewal that another party wants.",
-                    $"If it agrees, {party.Name} runs 'pbft circle host' with the next --charter. If it has, its log says what it refuses."
+                    $"If it agrees, {party.Name} runs 'pbft grains circle host' with the next --charter. If it has, its log says what it refuses."
                 );
             if (party.Differed is { } batch)
                 yield return new(

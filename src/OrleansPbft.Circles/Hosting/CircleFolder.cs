@@ -29,7 +29,7 @@ internal sealed class CircleFolder : IDisposable
     public CircleKeys Newest =>
         _keys.LastOrDefault()
         ?? throw new InvalidDataException(
-            $"{Location} has no {KeysPrefix}1.pem. Restore your keys from your backup, or create new ones with 'pbft circle keys'."
+            $"{Location} has no {KeysPrefix}1.pem. Restore your keys from your backup, or create new ones with 'pbft grains circle keys'."
         );
 
     private string Charters => Path.Combine(Location, "charters");
@@ -132,7 +132,7 @@ internal sealed record CardFile(string Name, string Card)
         }
         catch (JsonException failure)
         {
-            throw new InvalidDataException($"{path} is not a card of 'pbft circle keys'.", failure);
+            throw new InvalidDataException($"{path} is not a card of 'pbft grains circle keys'.", failure);
         }
     }
 }

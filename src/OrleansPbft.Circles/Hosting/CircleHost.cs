@@ -6,7 +6,7 @@ namespace OrleansPbft;
 /// <summary>Makes a program the host of its private grains. See <c>pbft docs private-grains</c>.</summary>
 public static class CircleHost
 {
-    /// <summary>Does the work of <c>pbft circle</c>, if that command has started this program.</summary>
+    /// <summary>Does the work of <c>pbft grains circle</c>, if that command has started this program.</summary>
     /// <param name="args">The program's arguments, for its configuration.</param>
     /// <param name="configure">
     /// Registers what the private grains inject, and the party's own services, such as projections. The container's

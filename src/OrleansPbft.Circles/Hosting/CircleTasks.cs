@@ -1,6 +1,6 @@
 namespace OrleansPbft.Circles;
 
-/// <summary>Does the commands of <c>pbft circle</c> that only read and write files.</summary>
+/// <summary>Does the commands of <c>pbft grains circle</c> that only read and write files.</summary>
 internal static class CircleTasks
 {
     public static CircleTaskResult CreateKeys(CircleTask.Keys task)
@@ -40,7 +40,7 @@ internal static class CircleTasks
         return new(
             [
                 .. Describe(charter),
-                $"Give {task.Output} to all participants. Compare the fingerprint with each of them, by another channel. Then each runs 'pbft circle host' with --charter and --fingerprint.",
+                $"Give {task.Output} to all participants. Compare the fingerprint with each of them, by another channel. Then each runs 'pbft grains circle host' with --charter and --fingerprint.",
             ],
             new()
             {

@@ -40,7 +40,7 @@ public sealed class CircleHostClient : IPbftClient, IDisposable
     ClusterId? IPbftClient.StateId => Identity.Circle;
 
     /// <summary>Connects to a running host.</summary>
-    /// <param name="folder">The folder that <c>pbft circle host</c> was given.</param>
+    /// <param name="folder">The folder that <c>pbft grains circle host</c> was given.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>The client, which the caller disposes of.</returns>
     /// <exception cref="PbftConnectionException">No host of this account runs in that folder.</exception>
@@ -131,7 +131,7 @@ public sealed class CircleHostClient : IPbftClient, IDisposable
             throw new PbftConnectionException(
                 wasSent
                     ? $"The host in {_folder} has stopped or failed before it answered. Its log says why."
-                    : $"No host of this account runs in {_folder}. Start it with 'pbft circle host'.",
+                    : $"No host of this account runs in {_folder}. Start it with 'pbft grains circle host'.",
                 mayHaveExecuted: wasSent && route == HostProtocol.Submit,
                 failure
             );

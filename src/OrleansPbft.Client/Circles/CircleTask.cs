@@ -1,7 +1,7 @@
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// A command of <c>pbft circle</c>, which the console passes to the application's program. Only that program has the
+/// A command of <c>pbft grains circle</c>, which the console passes to the application's program. Only that program has the
 /// private classes, and the console needs neither Orleans nor a circle's keys.
 /// </summary>
 [JsonDerivedType(typeof(Keys), nameof(Keys))]

@@ -194,7 +194,9 @@ internal static class SiloWiring
             exceptions.SupportedNamespacePrefixes.Add(nameof(OrleansPbft))
         );
         if (Environment.GetEnvironmentVariable(CircleTask.Variable) is not null)
-            throw new InvalidOperationException($"'pbft circle' has started a silo's program. {CircleTask.Advice}");
+            throw new InvalidOperationException(
+                $"'pbft grains circle' has started a silo's program. {CircleTask.Advice}"
+            );
         IGrainsModule.Deployed?.AddServices(services);
         services.AddSingleton<ReplicaMetrics>();
         services.AddSingleton<JournalReporter>();

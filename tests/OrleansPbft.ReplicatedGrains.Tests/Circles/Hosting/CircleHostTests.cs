@@ -170,7 +170,7 @@ public sealed class CircleHostTests : IAsyncLifetime
     {
         await StartAsync("alpha", "beta");
         await _rig.AskAsync("alpha", "call", "Contract", "may", "Charge", "9");
-        string[] accept = ["circle", "accept-rollback", _rig.PathOf("alpha"), "--json"];
+        string[] accept = ["grains", "circle", "accept-rollback", _rig.PathOf("alpha"), "--json"];
         Assert.NotEqual(0, (await ConsoleRun.OfAsync(accept)).ExitCode);
         await _rig.StopHostAsync("alpha");
         await _rig.StopHostAsync("beta");

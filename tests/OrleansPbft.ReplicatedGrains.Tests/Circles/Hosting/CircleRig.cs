@@ -9,7 +9,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests.Hosting;
 
-/// <summary>A silo and the hosts of a circle, all in this process. Each host does what <c>pbft circle</c> would pass it.</summary>
+/// <summary>A silo and the hosts of a circle, all in this process. Each host does what <c>pbft grains circle</c> would pass it.</summary>
 internal sealed class CircleRig : IAsyncDisposable
 {
     private readonly DirectoryInfo _root = Directory.CreateTempSubdirectory("pbft-");
