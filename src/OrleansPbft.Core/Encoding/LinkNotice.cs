@@ -17,7 +17,7 @@ internal static class LinkNotice
     public const byte KeepAliveKind = 3;
 
     private const int NotListedBytes = 1 + ClientId.Bytes;
-    private const int TraceBytes = 1 + TraceContext.TraceParentLength;
+    public const int TraceBytes = 1 + TraceContext.TraceParentLength;
     private const byte NotListed = 1;
     private const byte Trace = 2;
 
@@ -60,6 +60,8 @@ internal static class LinkNotice
     /// <summary>Creates the notice that the next envelope belongs to a trace; null if it belongs to none.</summary>
     public static byte[]? OfTrace(in ActivityContext trace) =>
         trace.ToTraceParent() is { } text ? [Trace, .. System.Text.Encoding.ASCII.GetBytes(text)] : null;
+
+    public static bool IsTrace(ReadOnlySpan<byte> notice) => notice is [Trace, ..];
 
     /// <summary>Reads the next frame if it is the notice of a trace. Otherwise returns false and reads nothing.</summary>
     public static bool TryReadTrace(ref WireReader reader, out ActivityContext trace)

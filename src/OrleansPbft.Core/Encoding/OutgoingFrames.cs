@@ -68,17 +68,18 @@ internal sealed class OutgoingFrames(int maxBytes)
 
     /// <summary>
     /// How many bytes the next message takes: all waiting frames that fit into <paramref name="messageBytes"/>, but at
-    /// least one.
+    /// least one. A trace's notice stays with the frame behind it, because a silo refuses a message that ends in one.
     /// </summary>
     public int NextMessageBytes(int messageBytes)
     {
-        var bytes = 0;
-        foreach (var (_, envelope) in _frames)
+        var (whole, bytes) = (0, 0);
+        foreach (var (replica, envelope) in _frames)
         {
-            var frame = LinkFrame.BytesOf(envelope.Length);
-            if (bytes > 0 && bytes + frame > messageBytes)
-                break;
-            bytes += frame;
+            bytes += LinkFrame.BytesOf(envelope.Length);
+            if (whole > 0 && bytes > messageBytes)
+                return whole;
+            if (replica != new ReplicaId(LinkNotice.Replica) || !LinkNotice.IsTrace(envelope.Span))
+                whole = bytes;
         }
 
         return bytes;

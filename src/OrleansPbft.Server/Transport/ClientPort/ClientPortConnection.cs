@@ -50,7 +50,6 @@ internal sealed class ClientPortConnection(
     private ReplicaSet _lastTo; // the replicas that got _lastEnvelope
     private MessageKind _lastKind;
     private Task? _pause; // must end before the next frame is read
-    private ActivityContext _trace; // of the next frame
     private int _frames; // frames handled since this connection last yielded its thread
     private int _rejects;
 
@@ -84,7 +83,11 @@ internal sealed class ClientPortConnection(
     }
 
     // A new epoch may allow larger requests than the port was configured for at the start.
-    private int MaxMessageBytes => Math.Max(options.MaxMessageBytes, LinkFrame.BytesOf(_limits.MaxRequestBytes));
+    private int MaxMessageBytes =>
+        Math.Max(
+            options.MaxMessageBytes,
+            LinkFrame.BytesOf(LinkNotice.TraceBytes) + LinkFrame.BytesOf(_limits.MaxRequestBytes)
+        );
 
     /// <summary>
     /// Starts to close the connection: first sends what is waiting, then a close message. The connection ends when the
@@ -265,11 +268,7 @@ internal sealed class ClientPortConnection(
         while (_frames < FramesPerTurn)
         {
             _frames++;
-            if (LinkNotice.TryReadTrace(ref frames, out var trace))
-                _trace = trace;
-            if (frames.Remaining == 0 && frames.Position > 0)
-                break; // the traced frame did not fit into this message
-            (trace, _trace) = (_trace, default);
+            LinkNotice.TryReadTrace(ref frames, out var trace);
             var reason = LinkFrame.TryRead(
                 ref frames,
                 _limits.Replicas,

@@ -74,6 +74,20 @@ public sealed class FrameTests
         Assert.Equal([2 * LinkFrame.BytesOf(10), LinkFrame.BytesOf(500), LinkFrame.BytesOf(10)], messages);
     }
 
+    [Fact]
+    public void No_message_ends_between_a_trace_and_its_frame()
+    {
+        var frames = new OutgoingFrames(maxBytes: 10_000);
+        var trace = LinkNotice.OfTrace(
+            System.Diagnostics.ActivityContext.Parse("00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01", null)
+        )!;
+        Assert.True(frames.TryAdd(new(0), new byte[10]) && frames.TryAdd(new(0), new byte[500], trace));
+
+        Assert.Equal(LinkFrame.BytesOf(10), frames.NextMessageBytes(100));
+        frames.TakeMessage(new byte[LinkFrame.BytesOf(10)]);
+        Assert.Equal(LinkFrame.BytesOf(trace.Length) + LinkFrame.BytesOf(500), frames.NextMessageBytes(100));
+    }
+
     /// <summary>
     /// docs/reference/wire-format.md: 17, 0, 0, 0 ‖ 255 ‖ 1 ‖ the client's id. Bytes that are cut short or differ are
     /// neither a notice nor a frame.
