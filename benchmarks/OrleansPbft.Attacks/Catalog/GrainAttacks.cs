@@ -2,6 +2,7 @@ using System.Text.Json;
 using OrleansPbft.Client;
 using OrleansPbft.GrainStore;
 using OrleansPbft.ReplicatedGrains;
+using OrleansPbft.Security;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.Attacks;
@@ -228,7 +229,7 @@ internal static class GrainAttacks
             .RejectedWith("not signed"),
         Of("GetSealingKey", "scattered domains", static number => GrainCall.GetSealingKey($"domain{number}")).AsRead(),
         Of("SetSealingKey", "a signature of another version", static _ => GrainCall.SetSealingKey(WronglySignedKey))
-            .RejectedWith("sign"),
+            .RejectedWith("has not signed"),
         Of("SetRoles", "32 roles", SetRoles),
         Of("AllowUsers", "32 roles", static number =>
             number % 2 == 0 ? SetRoles(number) : GrainCall.AllowUsers(ClientOf(number - 1), new(OwnDomain, Roles))

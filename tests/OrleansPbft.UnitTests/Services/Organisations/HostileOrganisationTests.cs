@@ -54,6 +54,7 @@ public sealed class HostileOrganisationTests
                 "relay",
                 "operator's token",
                 "application's token",
+                "OpenID provider",
                 "founder",
                 "retired voting keys",
             ],
