@@ -8,7 +8,7 @@ namespace OrleansPbft;
 /// What the cluster keeps of a circle: its queue of sealed calls, its encrypted rows, and its disclosures. The key is
 /// the circle's id. Each <see cref="Disclosure"/> is also an event of this grain.
 /// </summary>
-/// <remarks>The hidden methods serve hosts and guests, and docs/internals/circles.md describes their bytes.</remarks>
+/// <remarks>The hidden methods serve hosts and guests, and <c>pbft docs circles</c> describes their bytes.</remarks>
 public interface ICircle : IReplicatedGrain, IGrainWithStringKey
 {
     /// <summary>Gets a disclosure by its index; null if there is none. Like any read, this can have a receipt.</summary>

@@ -43,12 +43,15 @@ internal sealed class OpenIdProvider(
     {
         services.AddSingleton<OpenIdProvider>();
         services.AddKeyedSingleton(Scheme, static (_, _) =>
-            new HttpClient(new SocketsHttpHandler { PooledConnectionLifetime = TimeSpan.FromMinutes(5) })
+        {
+            var handler = SiloHttp.CreateHandler();
+            handler.PooledConnectionLifetime = TimeSpan.FromMinutes(5);
+            return new HttpClient(handler)
             {
                 Timeout = TimeSpan.FromSeconds(10),
                 MaxResponseContentBufferSize = 1 << 20,
-            }
-        );
+            };
+        });
         services
             .AddOptions<JwtBearerOptions>(Scheme)
             .Configure<IServiceProvider>(
