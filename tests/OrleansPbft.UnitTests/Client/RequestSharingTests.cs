@@ -328,10 +328,11 @@ public sealed class RequestSharingTests : IAsyncDisposable
         var blocking = await FourUnansweredAsync();
         var calls = Enumerable.Range(0, 300).Select(i => Submit($"op {i}")).ToArray();
         var sizes = new System.Collections.Concurrent.ConcurrentDictionary<long, int>();
+        var first = blocking[^1].Request.Number + 1; // requests are signed concurrently, and arrive in any order
         _test.Transport.Answer = sent =>
         {
             sizes[sent.Request.Number] = sent.Operations.Length;
-            var (isCut, done) = (sent.Request.Number - sizes.Keys.Min() < cuts, 0);
+            var (isCut, done) = (sent.Request.Number - first < cuts, 0);
             var results = Execute(sent, _ => done++, mayRun: () => !isCut || done < Executed);
             return Enumerable
                 .Range(0, 2)
