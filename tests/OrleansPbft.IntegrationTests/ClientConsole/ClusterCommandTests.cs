@@ -345,8 +345,10 @@ public sealed class ClusterCommandTests : IAsyncDisposable
 
     [Theory]
     [Trait("Category", "Long")]
-    [InlineData("", true, 256, true)]
+    [InlineData("", "", false, 256, true)]
+    [InlineData("\"orleans\": true,", "", true, 256, true, Traits = ["Category", "Nightly"])]
     [InlineData(
+        "\"orleans\": true,",
         "--orleans false --access Open --option LedgerMiB=64 --role-authority 0123456789abcdef0123456789abcdef",
         false,
         64,
@@ -354,6 +356,7 @@ public sealed class ClusterCommandTests : IAsyncDisposable
         Traits = ["Category", "Nightly"]
     )]
     public async Task A_project_gives_the_defaults_of_a_new_cluster(
+        string addedToTemplate,
         string line,
         bool isOrleans,
         int ledger,
@@ -367,8 +370,15 @@ public sealed class ClusterCommandTests : IAsyncDisposable
             """<Project><PropertyGroup><TargetPath>$(MSBuildProjectFullPath)</TargetPath></PropertyGroup><Target Name="Build" /></Project>""",
             TestContext.Current.CancellationToken
         );
-        var template = Path.Combine(Repository.Root, "templates/pbft/PbftApp.Silo");
-        File.Copy(Path.Combine(template, ProjectDefaults.FileName), Path.Combine(project, ProjectDefaults.FileName));
+        var template = await File.ReadAllTextAsync(
+            Path.Combine(Repository.Root, "templates/pbft/PbftApp.Silo", ProjectDefaults.FileName),
+            TestContext.Current.CancellationToken
+        );
+        await File.WriteAllTextAsync(
+            Path.Combine(project, ProjectDefaults.FileName),
+            template.Insert("{".Length, addedToTemplate),
+            TestContext.Current.CancellationToken
+        );
         var start = new System.CommandLine.Command("start");
         var options = new StartOptions(start);
         var parse = start.Parse([
