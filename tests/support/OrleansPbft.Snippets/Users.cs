@@ -17,7 +17,7 @@ public static class Examples
     public static void Map(WebApplication app)
     {
         app.MapPost("/deposits", (PbftClient client, ClaimsPrincipal user, long cents) =>
-                client.ForUser(user, "bank-a").GetGrain<IAccount>("alice").Deposit(cents)
+                client.ForUser(user, "alpha").GetGrain<IAccount>("alice").Deposit(cents)
             )
             .RequireAuthorization();
     }
