@@ -8,7 +8,7 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>
-/// A silo can start from the local-cluster directory of each earlier release (docs/reference/compatibility.md).
+/// A silo can start from the local-cluster directory of each earlier release (tests/README.md#frozen-files).
 /// </summary>
 /// <remarks>
 /// The keys of the first set are derived from the replicas' numbers, so its archive contains none. If a test fails, fix

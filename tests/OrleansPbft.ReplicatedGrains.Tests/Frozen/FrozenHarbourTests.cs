@@ -10,7 +10,7 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 
 /// <summary>
 /// This build reads the second set of each release, which has histories, indexes, migrations, owners, signed calls and
-/// held work (docs/reference/compatibility.md). <c>FrozenLocalClusterTests</c> runs its local cluster.
+/// held work (tests/README.md#frozen-files). <c>FrozenLocalClusterTests</c> runs its local cluster.
 /// </summary>
 /// <remarks>If one of these fails, change the product, and never the files.</remarks>
 public sealed class FrozenHarbourTests : IDisposable

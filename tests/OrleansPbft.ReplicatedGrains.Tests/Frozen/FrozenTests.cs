@@ -15,7 +15,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
-/// <summary>This build reads what each release has written, and executes it in the same way (docs/reference/compatibility.md).</summary>
+/// <summary>This build reads what each release has written, and executes it in the same way (tests/README.md#frozen-files).</summary>
 /// <remarks>If one of these fails, change the product, and never the files.</remarks>
 public sealed class FrozenTests : IDisposable
 {

@@ -6,7 +6,7 @@ using static OrleansPbft.Tests.TestMembers;
 
 namespace OrleansPbft.Services.Tests.Configuration;
 
-/// <summary>The members' commands of each release still have the same results, steps and rows (docs/reference/compatibility.md).</summary>
+/// <summary>The members' commands of each release still have the same results, steps and rows (tests/README.md#frozen-files).</summary>
 /// <remarks>
 /// No frozen journal has them, because a journal ends with its epoch. Never change the files of a release.
 /// </remarks>
