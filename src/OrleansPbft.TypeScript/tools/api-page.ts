@@ -1,12 +1,12 @@
 // Writes docs/reference/typescript-api.md from the package's doc comments. With --check, it only compares the page.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Application } from 'typedoc';
+import { Application, type ProjectReflection, type Reflection, ReflectionKind } from 'typedoc';
 
 const pagePath = new URL('../../../../docs/reference/typescript-api.md', import.meta.url);
 const introduction = `<!-- Generated from doc comments. Run 'npm run docs' in src/OrleansPbft.TypeScript. -->
 
-These are the exports of the npm package \`orleanspbft\`. [Sign calls in TypeScript](../guides/signed-calls.md#sign-calls-in-typescript) shows how to use them. In the signatures, \`Bytes\` is \`Uint8Array<ArrayBuffer>\`.`;
+These are the exports of the npm package \`orleanspbft\`. [Sign calls in TypeScript](../guides/signed-calls.md#sign-calls-in-typescript) shows how to use them. A type also has the members of what it extends or implements. In the signatures, \`Bytes\` is \`Uint8Array<ArrayBuffer>\`.`;
 
 // The levels of TypeDoc's headings.
 const exportLevel = 3;
@@ -25,11 +25,13 @@ const parameters = /^\*\*Parameters:\*\*\n\n.+\n.+\n((?:\|.+\n)+)\n/gm;
 /** A base class or an interface, which TypeDoc writes as a list. */
 const baseType = /(?<=^\*\*(?:Extends|Implements):\*\*)\n\n- /gm;
 /** An error's `name`, which is that of its class. */
-const errorName = /^\| `name` \| `"\w+Error"` \|.*\n/gm;
+const errorName = /^\| `name` \| (?:`"\w+Error"` \|.*|`string` \| - \|)\n/gm;
 const emptyTable = /^\| Property \|.+\n.+\n\n/gm;
 /** The signature of a property that its type's signature has already shown. */
 const propertySignature = /(?<=^\*\*\w+:\*\*)\n\n```ts\nreadonly .+\n```\n\n/gm;
 const bareProperty = /\*\*\w+:\*\* (?=\*\*)/g;
+/** The line below a table's header, which the other pages write without spaces. */
+const tableRule = /^(?:\| -+ )+\|$/gm;
 const htmlAnchor = /<a id="([^"]+)"><\/a> ?/g;
 
 const page = toManualPage(await runTypeDoc());
@@ -40,9 +42,29 @@ async function runTypeDoc(): Promise<string> {
   const typeDoc = await Application.bootstrapWithPlugins(); // reads typedoc.json
   const project = (await typeDoc.convert()) ?? fail('The package does not compile.');
   typeDoc.validate(project);
+  removeRepetitions(project);
   await typeDoc.generateOutputs(project);
   if (typeDoc.logger.hasErrors() || typeDoc.logger.hasWarnings()) fail('Repair the doc comments that are named above.');
   return readFileSync(join(typeDoc.options.getValue('out'), 'README.md'), 'utf8');
+}
+
+/** Leaves each member only in the type that declares it, and each description only at its property. */
+function removeRepetitions(project: ProjectReflection): void {
+  for (const type of project.children ?? []) {
+    for (const group of type.groups ?? []) group.children = group.children.filter((member) => !isRepeated(member));
+    for (const member of type.children?.filter(isRepeated) ?? []) project.removeReflection(member);
+
+    const constructors = type
+      .getChildrenByKind(ReflectionKind.Constructor)
+      .flatMap(({ signatures = [] }) => signatures);
+    for (const parameter of constructors.flatMap(({ parameters: all = [] }) => all)) {
+      if (type.getChildByName([parameter.name])?.comment) delete parameter.comment;
+    }
+  }
+}
+
+function isRepeated(member: Reflection): boolean {
+  return member.isDeclaration() && (member.inheritedFrom ?? member.implementationOf) !== undefined;
 }
 
 /**
@@ -94,6 +116,7 @@ function toManualPage(markdown: string): string {
     .replace(propertySignature, ' ')
     .replace(bareProperty, '')
     .replace(parameters, (_, rows: string) => describeParameters(rows))
+    .replace(tableRule, (rule) => rule.replace(/ -+ /g, '---'))
     .replace(/\]\(#([^)]+)\)/g, (_, anchor: string) => {
       const heading = headingOfAnchor.get(anchor) ?? fail(`The link to #${anchor} has no heading.`);
       return `](#${toAnchor(heading)})`;

@@ -18,6 +18,21 @@ public sealed class CommandReferenceTests
         .Where(static same => same.Count() >= 3)
         .ToDictionary(static same => same.First().Name, static same => same.Key);
 
+    /// <summary>
+    /// The lines of the arguments that three or more commands have. They are printed once too. If one name has several
+    /// such meanings, only the most frequent is shared.
+    /// </summary>
+    private static readonly string[] SharedArguments =
+    [
+        .. Root.Descendants()
+            .SelectMany(static command => command.Arguments)
+            .GroupBy(LineOf)
+            .Where(static same => same.Count() >= 3)
+            .OrderByDescending(static same => same.Count())
+            .DistinctBy(static same => same.First().Name)
+            .Select(static same => same.Key),
+    ];
+
     [Fact]
     public void The_page_is_current() =>
         GeneratedPage.AssertCurrent(
@@ -31,6 +46,7 @@ public sealed class CommandReferenceTests
                     .Options.Where(static option => option is not (HelpOption or VersionOption))
                     .Select(LineOf),
                 ["shared"] = Shared.Values,
+                ["arguments"] = SharedArguments,
                 ["commands"] = Root.Descendants().SelectMany(SectionOf).Skip(1),
             }
         );
@@ -50,20 +66,43 @@ public sealed class CommandReferenceTests
     {
         var level = Root.Subcommands.Contains(command) ? "##" : "###";
         var options = command.Options.ToLookup(static option => Shared.ContainsValue(LineOf(option)));
-        List<string> lines = [.. command.Arguments.Select(LineOf), .. options[false].Select(LineOf)];
+        var byOrigin = options[false].ToLookup(option => OriginOf(option, command));
+        List<string> lines = [.. command.Arguments.Select(ItemOf), .. byOrigin[command.GetPath()].Select(LineOf)];
+        foreach (var same in byOrigin.Where(group => group.Key != command.GetPath()))
+            lines.Add($"* As for [{same.Key}](#pbft-{same.Key.Replace(' ', '-')}): {NamesOf(same)}");
         if (options[true].Any())
-            lines.Add($"* Shared: {string.Join(", ", options[true].Select(static option => $"`{option.Name}`"))}");
+            lines.Add($"* Shared: {NamesOf(options[true])}");
         if (lines.Count > 0)
             lines.Insert(0, "");
         return ["", $"{level} pbft {command.GetPath()}", "", Escape(command.Description), .. lines];
     }
 
-    private static string LineOf(Argument argument)
+    /// <summary>
+    /// Returns the path of the command whose section explains an option: the first one that has it. A short line is
+    /// repeated instead, because a link would save nothing.
+    /// </summary>
+    private static string OriginOf(Option option, Command command)
+    {
+        var line = LineOf(option);
+        if (line.Length < 60)
+            return command.GetPath();
+        return Root.Descendants().First(other => other.Options.Any(same => LineOf(same) == line)).GetPath();
+    }
+
+    private static string NamesOf(IEnumerable<Option> options) =>
+        string.Join(", ", options.Select(static option => $"`{option.Name}`"));
+
+    private static string ItemOf(Argument argument) =>
+        SharedArguments.Contains(LineOf(argument)) ? $"* `{UsageOf(argument)}`" : LineOf(argument);
+
+    private static string UsageOf(Argument argument)
     {
         var name = $"<{argument.Name}>{(argument.Arity.MaximumNumberOfValues > 1 ? "..." : "")}";
-        var usage = argument.Arity.MinimumNumberOfValues == 0 ? $"[{name}]" : name;
-        return LineOf(usage, argument, NoteOf(argument.HasDefaultValue ? argument.GetDefaultValue() : null));
+        return argument.Arity.MinimumNumberOfValues == 0 ? $"[{name}]" : name;
     }
+
+    private static string LineOf(Argument argument) =>
+        LineOf(UsageOf(argument), argument, NoteOf(argument.HasDefaultValue ? argument.GetDefaultValue() : null));
 
     private static string LineOf(Option option)
     {
