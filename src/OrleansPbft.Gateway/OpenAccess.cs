@@ -23,7 +23,7 @@ internal enum OpenAccess
 /// <summary>Reads the setting for <see cref="OpenAccess"/>.</summary>
 internal static class OpenAccessSetting
 {
-    /// <summary>What the silo opens to callers without a token (see <c>pbft docs hosting</c>).</summary>
+    /// <summary>What the silo opens to callers without a token (see <c>pbft docs http-security</c>).</summary>
     /// <remarks>Silos of 1.0.0-rc.4 ignore only this section, so the setting can precede a rolling restart.</remarks>
     public const string Key = "Pbft:Client:OpenAccess";
 

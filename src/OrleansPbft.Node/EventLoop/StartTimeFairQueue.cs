@@ -6,8 +6,8 @@ namespace OrleansPbft.Node;
 /// </summary>
 /// <remarks>
 /// Messages wait in several queues, so this class holds only the tags, and decides which flows those queues must skip.
-/// A message's cost is known only afterwards. docs/internals/fairness.md#fair-queuing-of-clients lists the measured
-/// gain of each additional rule.
+/// A message's cost is known only afterwards. docs/internals/fairness.md#fair-queuing-of-clients names the classes
+/// that add rules to plain fair queuing.
 /// </remarks>
 internal sealed class StartTimeFairQueue : Flow
 {
