@@ -54,6 +54,8 @@ internal readonly struct Row
 
     public bool IsRemoval => BinaryPrimitives.ReadUInt32LittleEndian(_bytes.AsSpan(_start + 2)) == NoValue;
 
+    public bool IsConstant => Version == 0 && Value.Length == 1;
+
     /// <summary>The row that the key has after this change: this row, or null for a removal.</summary>
     public Row? Result => IsRemoval ? null : this;
 
@@ -66,6 +68,9 @@ internal readonly struct Row
     private int KeyLength => BinaryPrimitives.ReadUInt16LittleEndian(_bytes.AsSpan(_start));
 
     public static Row Removal(ReadOnlySpan<byte> key) => new(key, 0, [], NoValue);
+
+    /// <summary>A row without a version, whose value is one byte. Whoever knows that it exists can remove it without a look-up.</summary>
+    public static Row Constant(ReadOnlySpan<byte> key, byte value) => new(key, version: 0, [value]);
 
     /// <exception cref="ArgumentException">The row exceeds <see cref="MaxKeyBytes"/> or <see cref="MaxBytes"/>.</exception>
     public static void RequireFit(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)

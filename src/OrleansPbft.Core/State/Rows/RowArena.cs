@@ -12,7 +12,8 @@ internal sealed class RowArena(long maxBytes = long.MaxValue)
 {
     public const int MaxRowBytes = 512;
 
-    private const int MaxPageBytes = 64 << 10;
+    /// <summary>Such a page is on the large object heap, where the garbage collector does not move it.</summary>
+    private const int MaxPageBytes = 128 << 10;
 
     private byte[] _page = [];
     private int _filled;
@@ -26,7 +27,7 @@ internal sealed class RowArena(long maxBytes = long.MaxValue)
             return row;
         if (_filled + length > _page.Length)
         {
-            _page = new byte[Math.Clamp(2 * _page.Length, MaxRowBytes, MaxPageBytes)];
+            _page = GC.AllocateUninitializedArray<byte>(Math.Clamp(2 * _page.Length, MaxRowBytes, MaxPageBytes));
             (_filled, _bytes) = (0, _bytes + _page.Length);
         }
 

@@ -90,11 +90,11 @@ internal sealed class CheckpointBuilder(
         {
             if (byRange[i] is not { } own)
                 continue;
-            ranges[i] = Apply(own, ranges[i]);
             foreach (var change in own)
                 rows[filled++] = change.After;
             var sorted = rows.AsSpan(filled - own.Count, own.Count);
-            sorted.Sort(static (left, right) => left.KeySpan.SequenceCompareTo(right.KeySpan));
+            Sort(sorted, new ulong[own.Count], from: 0); // first, because its short loops overlap the misses of the cache
+            ranges[i] = Apply(own, ranges[i]);
             foreach (ref var row in sorted)
                 row = arena.Pack(row); // so that each later pass reads its memory in order
         }
@@ -117,6 +117,34 @@ internal sealed class CheckpointBuilder(
         }
 
         return StateRange.Of(range.Table, range.Keys, count, size, hash);
+    }
+
+    /// <summary>Sorts by eight bytes of the keys at a time, because keys have long common prefixes.</summary>
+    private static void Sort(Span<Row> rows, Span<ulong> words, int from)
+    {
+        if (rows.Length < 16 || from > 64)
+        {
+            rows.Sort(Row.ByKey);
+            return;
+        }
+
+        Span<byte> padded = stackalloc byte[sizeof(ulong)];
+        for (var i = 0; i < rows.Length; i++)
+        {
+            var rest = rows[i].KeySpan[Math.Min(from, rows[i].KeySpan.Length)..];
+            padded.Clear();
+            rest[..Math.Min(rest.Length, padded.Length)].CopyTo(padded);
+            words[i] = BinaryPrimitives.ReadUInt64BigEndian(padded);
+        }
+
+        if (words.ContainsAnyExcept(words[0]))
+            words.Sort(rows);
+        for (int start = 0, count; start < rows.Length; start += count)
+        {
+            count = words[start..].IndexOfAnyExcept(words[start]) is > 0 and var equal ? equal : rows.Length - start;
+            if (count > 1)
+                Sort(rows.Slice(start, count), words.Slice(start, count), from + sizeof(ulong));
+        }
     }
 
     private static int IndexOf(ReadOnlySpan<byte> key, StateRange[] ranges)

@@ -9,8 +9,9 @@ internal sealed class ChangedRows
     /// <summary>Limits the memory of packed rows that were changed again, and so add no weight.</summary>
     private const int MaxPackedBytes = 16 << 20;
 
-    // Maps each key's row at the start of the interval to its current row.
-    private readonly Dictionary<Row, Row> _rows = new(Row.ByKey);
+    // Each key's row at the start of the interval and its current row, in the order of the first changes.
+    private readonly List<(RowChange Change, int Hash)> _rows = [];
+    private readonly KeyIndex _index = new();
 
     // Holds only the first change of each key, so that a row which changes again and again cannot fill it.
     private RowArena _arena = new(MaxPackedBytes);
@@ -22,21 +23,35 @@ internal sealed class ChangedRows
     private int _unsortedCount;
     private long _sorts; // even adding a key that the set has invalidates its enumerators
 
-    public IEnumerable<RowChange> All => _rows.Select(static pair => new RowChange(pair.Key, pair.Value));
-
     public int Count => _rows.Count;
 
-    public Row? Find(ReadOnlySpan<byte> key) =>
-        Count > 0 && _rows.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(key, out var row) ? row : null;
+    public (RowChange Change, int Hash) this[int index] => _rows[index];
+
+    public Row? Find(HashedKey key) => IndexOf(key) is >= 0 and var index ? _rows[index].Change.After : null;
+
+    /// <summary>Returns the changes, without the rows that were both added and removed.</summary>
+    public RowChange[] Collect()
+    {
+        var (changes, count) = (new RowChange[Count], 0);
+        foreach (var (change, _) in _rows)
+        {
+            if (!change.Before.IsRemoval || !change.After.IsRemoval)
+                changes[count++] = change;
+        }
+
+        Array.Resize(ref changes, count);
+        return changes;
+    }
 
     /// <returns>The key's previous change in this interval; null if this is the first.</returns>
     public Row? Set(Row before, Row after)
     {
-        ref var current = ref CollectionsMarshal.GetValueRefOrNullRef(_rows, before);
-        if (!Unsafe.IsNullRef(ref current))
+        HashedKey key = after.KeySpan;
+        if (IndexOf(key) is >= 0 and var index)
         {
-            (var earlier, current) = (current, after);
-            if (earlier.IsRemoval != after.IsRemoval && FindFirst(after) is { IsRemoval: true } first)
+            var (first, earlier) = _rows[index].Change;
+            _rows[index] = (new(first, after), key.Hash);
+            if (earlier.IsRemoval != after.IsRemoval && first.IsRemoval)
             {
                 if (after.IsRemoval)
                     _sorts += _sorted.Remove(first) ? 1 : 0;
@@ -48,7 +63,8 @@ internal sealed class ChangedRows
         }
 
         before = _arena.Pack(before);
-        _rows.Add(before, _arena.Pack(after));
+        _index.Add(key.Hash, Count);
+        _rows.Add((new(before, _arena.Pack(after)), key.Hash));
         SortLater(before);
         return null;
     }
@@ -57,6 +73,7 @@ internal sealed class ChangedRows
     {
         _arena = new(MaxPackedBytes);
         _rows.Clear();
+        _index.Clear();
         _sorted.Clear();
         Array.Clear(_unsorted);
         _unsortedCount = 0;
@@ -71,11 +88,12 @@ internal sealed class ChangedRows
         return Row.Merge(Scan(keys, isDescending), older, isDescending);
     }
 
-    /// <summary>Returns the row that a changed key had at the start of the interval.</summary>
-    private Row FindFirst(Row row)
+    private int IndexOf(HashedKey key)
     {
-        _rows.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(row.KeySpan, out var first, out _);
-        return first;
+        var slot = _index.Find(key.Hash);
+        while (slot >= 0 && !key.Bytes.SequenceEqual(_rows[(int)_index[slot]].Change.After.KeySpan))
+            slot = _index.Find(key.Hash, after: slot);
+        return slot < 0 ? -1 : (int)_index[slot];
     }
 
     private void SortLater(Row first)
@@ -105,7 +123,7 @@ internal sealed class ChangedRows
             foreach (var row in isDescending ? view.Reverse() : view)
             {
                 if (keys.IsBelowEnd(row.KeySpan))
-                    yield return _rows[row];
+                    yield return Find(row.KeySpan)!.Value;
                 if (known == _sorts)
                     continue;
                 keys = isDescending ? keys.Below(row.Key.ToArray()) : keys.AtLeast(KeyRange.After(row.KeySpan));
@@ -122,7 +140,7 @@ internal sealed class ChangedRows
                 continue;
             foreach (var first in rows)
             {
-                if (!first.IsRemoval || !_rows[first].IsRemoval)
+                if (!first.IsRemoval || !Find(first.KeySpan)!.Value.IsRemoval)
                     _sorted.Add(first);
             }
 

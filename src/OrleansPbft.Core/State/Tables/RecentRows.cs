@@ -7,9 +7,9 @@ namespace OrleansPbft.Core;
 /// </remarks>
 internal struct RecentRows
 {
-    private const int Capacity = 4;
+    private const int Capacity = 8;
 
-    private InlineArray4<Row?> _rows;
+    private InlineArray8<Row?> _rows;
     private int _newest;
 
     public readonly Row? Find(ReadOnlySpan<byte> key) => IndexOf(key) is >= 0 and var index ? _rows[index] : null;

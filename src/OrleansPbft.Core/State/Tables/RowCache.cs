@@ -23,8 +23,10 @@ internal sealed class RowCache(StateSnapshot checkpoint, byte table, long maxByt
 
     private readonly int _pageBytes = (int)Math.Min(32 << 10, maxBytes / 16);
     private readonly object _gate = new(); // guards all further fields
-    private readonly HashSet<Slot> _slots = new(new SlotComparer()); // a removal stands for an absent row
+    private readonly KeyIndex _index = new(); // a removal stands for an absent row
     private readonly Queue<Page> _pages = [];
+    private readonly List<Page?> _byNumber = [];
+    private readonly Stack<int> _freeNumbers = [];
     private StateSnapshot _checkpoint = checkpoint;
     private Page? _open; // takes the next small row
     private long _bytesOfPages;
@@ -48,19 +50,17 @@ internal sealed class RowCache(StateSnapshot checkpoint, byte table, long maxByt
         }
     }
 
-    private HashSet<Slot>.AlternateLookup<ReadOnlySpan<byte>> ByKey => _slots.GetAlternateLookup<ReadOnlySpan<byte>>();
-
     public static int MemoryOf(Row row) => row.Encoded.Length + RowOverheadBytes;
 
     /// <summary>Returns a cached row, which is a removal if the key has no row; null if the key is not cached.</summary>
-    public Row? Find(ReadOnlySpan<byte> key)
+    public Row? Find(HashedKey key)
     {
         lock (_gate)
         {
             _lookups++;
-            if (!ByKey.TryGetValue(key, out var slot))
+            if (IndexOf(key, out var slot) < 0)
                 return null;
-            slot.IsUsed = true;
+            slot.State = SlotState.Used;
             return slot.ToRow();
         }
     }
@@ -69,7 +69,7 @@ internal sealed class RowCache(StateSnapshot checkpoint, byte table, long maxByt
     public bool Contains(ReadOnlySpan<byte> key)
     {
         lock (_gate)
-            return ByKey.TryGetValue(key, out var slot) && (slot.IsUsed = true);
+            return IndexOf(key, out var slot) >= 0 && (slot.State = SlotState.Used) == SlotState.Used;
     }
 
     /// <summary>Reads a key's row in a checkpoint, and caches the row unless that checkpoint is superseded.</summary>
@@ -97,23 +97,24 @@ internal sealed class RowCache(StateSnapshot checkpoint, byte table, long maxByt
     }
 
     /// <summary>Takes one of the changes that have led to the current checkpoint.</summary>
-    public void Update(RowChange change)
+    public void Update(RowChange change, int hash)
     {
         // A new row with data stays out. Otherwise growing logs and call ids, which are hardly ever read again, would
-        // displace the rows that are in use. A row that is only a key, as in an index, is read at its removal.
+        // displace the rows that are in use. A row that is only a key, as in an index, is read at its removal,
+        // unless it is constant.
         var (before, after) = change;
-        var isKept = !after.IsRemoval && (!before.IsRemoval || after.Value.Length <= 1);
+        var isKept = !after.IsRemoval && (!before.IsRemoval || (after.Value.Length <= 1 && !after.IsConstant));
         lock (_gate)
         {
-            if (ByKey.TryGetValue(after.KeySpan, out var slot))
+            if (IndexOf(new(after.KeySpan, hash), out var slot) is >= 0 and var index)
             {
                 if (isKept && slot.TryOverwrite(after))
                     return;
-                Remove(slot);
+                Remove(index, slot);
             }
 
             if (isKept)
-                Add(after);
+                Add(after, hash);
         }
     }
 
@@ -124,32 +125,33 @@ internal sealed class RowCache(StateSnapshot checkpoint, byte table, long maxByt
             _misses++;
 
             // Another thread may have loaded the same row meanwhile.
-            if (source == _checkpoint && !ByKey.Contains(row.KeySpan))
-                Add(row);
+            HashedKey key = row.KeySpan;
+            if (source == _checkpoint && IndexOf(key, out _) < 0)
+                Add(row, key.Hash);
         }
 
         return row;
     }
 
     /// <summary>Adds a row whose key is not cached. The row stays even if it alone exceeds the limit.</summary>
-    private void Add(Row row)
+    private void Add(Row row, int hash)
     {
         while (
-            _bytesOfPages + ((long)_slots.Count * RowOverheadBytes) + MemoryOf(row) > maxBytes
+            _bytesOfPages + ((long)_index.Count * RowOverheadBytes) + MemoryOf(row) > maxBytes
             && _pages.TryDequeue(out var oldest)
         )
             Evict(oldest, keepsAll: false);
         if (_freeBytes > _bytesOfPages / 3)
             Evict(_pages.Dequeue(), keepsAll: true);
-        Append(row);
+        Append(row, hash);
     }
 
-    private void Append(Row row)
+    private void Append(Row row, int hash)
     {
         var length = row.Encoded.Length;
         if (length > Math.Min(MaxPackedBytes, _pageBytes / 4))
         {
-            _slots.Add(new(Enqueue(new() { Large = row.Detach() }), Offset: 0));
+            _index.Add(hash, new Slot(Enqueue(new() { Large = row.Detach() }), Offset: 0).Place);
             return;
         }
 
@@ -158,20 +160,25 @@ internal sealed class RowCache(StateSnapshot checkpoint, byte table, long maxByt
         var slot = new Slot(_open, _open.Filled);
         row.Encoded.CopyTo(_open.Packed.AsSpan(slot.Offset + 1));
         _open.Filled += 1 + length;
-        _slots.Add(slot);
+        _index.Add(hash, slot.Place);
     }
 
     private Page Enqueue(Page page)
     {
         _bytesOfPages += page.Memory;
         _pages.Enqueue(page);
+        page.Number = _freeNumbers.TryPop(out var free) ? free : _byNumber.Count;
+        if (page.Number == _byNumber.Count)
+            _byNumber.Add(null);
+        _byNumber[page.Number] = page;
         return page;
     }
 
     /// <summary>Frees a large row at once. The room of a packed row is freed with its page.</summary>
-    private void Remove(Slot slot)
+    private void Remove(int index, Slot slot)
     {
-        _slots.Remove(slot);
+        _index.RemoveAt(index);
+        slot.State = SlotState.Removed;
         _freeBytes += slot.Page.Large is null ? slot.Next.Offset - slot.Offset : 0;
         _bytesOfPages -= slot.Page.Large?.Encoded.Length ?? 0;
         slot.Page.Large = null;
@@ -185,29 +192,55 @@ internal sealed class RowCache(StateSnapshot checkpoint, byte table, long maxByt
             Evict(new Slot(page, Offset: 0), keepsAll);
         for (var slot = new Slot(page, Offset: 0); slot.Offset < page.Filled; slot = slot.Next)
         {
-            if (_slots.TryGetValue(slot, out var cached) && cached == slot) // otherwise the row was removed or replaced
+            if (slot.State != SlotState.Removed)
                 Evict(slot, keepsAll);
         }
 
         _bytesOfPages -= page.Memory;
         _freeBytes -= page.Filled;
+        _byNumber[page.Number] = null;
+        _freeNumbers.Push(page.Number);
     }
 
     private void Evict(Slot slot, bool isKept)
     {
-        Row? used = isKept || slot.IsUsed ? slot.ToRow() : null;
-        Remove(slot);
+        Row? used = isKept || slot.State == SlotState.Used ? slot.ToRow() : null;
+        HashedKey key = slot.Key;
+        Remove(IndexOf(key, out _), slot);
         if (used is { } row)
-            Append(row);
+            Append(row, key.Hash);
     }
 
-    /// <summary>Either small rows, each after a byte that is 1 if the row was used, or one large row.</summary>
+    private int IndexOf(HashedKey key, out Slot slot)
+    {
+        slot = default;
+        var index = _index.Find(key.Hash);
+        for (; index >= 0; index = _index.Find(key.Hash, after: index))
+        {
+            slot = new(_byNumber[(int)(_index[index] >> 32)]!, (int)_index[index]);
+            if (key.Bytes.SequenceEqual(slot.Key))
+                break;
+        }
+
+        return index;
+    }
+
+    private enum SlotState : byte
+    {
+        Unused,
+        Used,
+        Removed,
+    }
+
+    /// <summary>Either small rows, each after its <see cref="SlotState"/>, or one large row.</summary>
     private sealed class Page
     {
         private const int OverheadBytes = 96;
 
-        /// <summary>The page of a large row has only that row's flag.</summary>
+        /// <summary>The page of a large row has only that row's state.</summary>
         public byte[] Packed { get; init; } = [0];
+
+        public int Number { get; set; }
 
         public int Filled { get; set; }
 
@@ -219,11 +252,13 @@ internal sealed class RowCache(StateSnapshot checkpoint, byte table, long maxByt
     /// <summary>The location of a cached row.</summary>
     private readonly record struct Slot(Page Page, int Offset)
     {
-        public bool IsUsed
+        public SlotState State
         {
-            get => Page.Packed[Offset] == 1;
-            set => Page.Packed[Offset] = value ? (byte)1 : (byte)0;
+            get => (SlotState)Page.Packed[Offset];
+            set => Page.Packed[Offset] = (byte)value;
         }
+
+        public long Place => ((long)Page.Number << 32) + Offset;
 
         public ReadOnlySpan<byte> Key => Page.Large is { } large ? large.KeySpan : Row.KeyOf(Bytes);
 
@@ -235,18 +270,5 @@ internal sealed class RowCache(StateSnapshot checkpoint, byte table, long maxByt
 
         public bool TryOverwrite(Row row) =>
             Page.Large is null && row.Encoded.Length == Row.LengthOf(Bytes) && row.Encoded.TryCopyTo(Bytes);
-    }
-
-    private sealed class SlotComparer : IEqualityComparer<Slot>, IAlternateEqualityComparer<ReadOnlySpan<byte>, Slot>
-    {
-        public bool Equals(Slot left, Slot right) => Equals(left.Key, right);
-
-        public bool Equals(ReadOnlySpan<byte> key, Slot slot) => key.SequenceEqual(slot.Key);
-
-        public int GetHashCode(Slot slot) => GetHashCode(slot.Key);
-
-        public int GetHashCode(ReadOnlySpan<byte> key) => Row.ByKey.GetHashCode(key);
-
-        public Slot Create(ReadOnlySpan<byte> key) => throw new NotSupportedException("A slot needs a whole row.");
     }
 }

@@ -129,21 +129,24 @@ internal sealed class StateTable
     }
 
     /// <summary>Adds a row without a look-up, because another row has proven that its key has none.</summary>
+    public void Insert(Row row) => Replace(new(Row.Removal(row.KeySpan), row));
+
+    /// <summary>Sets or removes a row without a look-up, because another row has proven what its key has.</summary>
     /// <remarks>
     /// A wrong proof would spoil the state's hash at all replicas alike. So tests make the look-up all the same
     /// (<see cref="TableBuffer.VerifiesInserts"/>).
     /// </remarks>
-    public void Insert(Row row)
+    public void Replace(RowChange change)
     {
-        var before = _writes.Find(row.KeySpan);
+        var key = change.After.KeySpan;
         Invariant.Require(
-            before?.IsRemoval ?? !(TableBuffer.VerifiesInserts && _committed?.Verify(row.KeySpan, _lease) is not null),
-            "an inserted key has no row"
+            !TableBuffer.VerifiesInserts
+                || change.Before.IsSameAs(_writes.Find(key) ?? _committed?.Verify(key, _lease) ?? Row.Removal(key)),
+            "a key that is not looked up has the proven row"
         );
         Visit(row: null);
-        var absent = before ?? Row.Removal(row.KeySpan);
-        _writes.Add(new(absent, row));
-        OnReplaced(absent, by: row);
+        _writes.Add(change);
+        OnReplaced(change.Before, by: change.After);
     }
 
     /// <summary>Enumerates rows in either order, once. Later writes do not show.</summary>
@@ -243,7 +246,8 @@ internal sealed class StateTable
     {
         if (_recent.Find(key) is { } recent)
             return recent.Result;
-        var row = _writes.Find(key) ?? _committed?.Find(key, _lease);
+        HashedKey hashed = key;
+        var row = _writes.Find(hashed) ?? _committed?.Find(hashed, _lease);
         if (row is { } found)
             _recent.Add(found);
         return row?.Result;

@@ -21,7 +21,7 @@ internal sealed class TableBuffer
     private readonly object _reading = new(); // held during each read, so that a lease can be revoked between two reads
     private ChangedRows _changed = new(); // in the current checkpoint interval
     private ChangedRows _sealed = new(); // in the previous interval, until its checkpoint and the caches have them
-    private IEnumerator<RowChange>? _uncached; // the rest of the sealed changes, once their checkpoint is the base
+    private int? _cached; // how many of the sealed changes the caches have, once their checkpoint is the base
     private StateSnapshot _checkpoint;
     private QueueHeads _heads;
     private EmptyRanges _empty = EmptyRanges.None; // because of removals that are still in memory
@@ -40,7 +40,7 @@ internal sealed class TableBuffer
         (_, Count, Size, Header) = checkpoint.Header.Tables[table];
     }
 
-    /// <summary>True if <see cref="StateTable.Insert"/> looks up its key. All tests and the simulator set the variable.</summary>
+    /// <summary>True if <see cref="StateTable.Replace"/> looks up its key. All tests and the simulator set the variable.</summary>
     public static bool VerifiesInserts { get; } = Environment.GetEnvironmentVariable("PBFT_VERIFY_INSERTS") == "1";
 
     /// <summary>How many rows this thread has requested from a checkpoint in <see cref="Verify"/>.</summary>
@@ -73,7 +73,7 @@ internal sealed class TableBuffer
     public Row? Get(ReadOnlySpan<byte> key) => Find(key, lease: null).Result;
 
     /// <summary>Like <see cref="Get"/>, but a removal stands for an absent row.</summary>
-    public Row Find(ReadOnlySpan<byte> key, TableLease? lease)
+    public Row Find(HashedKey key, TableLease? lease)
     {
         lock (_reading)
         {
@@ -136,7 +136,8 @@ internal sealed class TableBuffer
     /// <inheritdoc cref="IRowReader.Get"/>
     public void Apply(Row change, bool isOfChangeSet = false)
     {
-        var before = _changed.Find(change.KeySpan) ?? GetUnchanged(change.KeySpan);
+        HashedKey key = change.KeySpan;
+        var before = _changed.Find(key) ?? GetUnchanged(key);
         if (isOfChangeSet || !change.IsSameAs(before))
             Replace(new(before, change));
     }
@@ -160,9 +161,8 @@ internal sealed class TableBuffer
         ChangesChecksum = (ChangesChecksum + Crc32C.Of(after.Encoded) + 1) * 0x9E3779B97F4A7C15;
     }
 
-    /// <summary>Returns this interval's changes, without the rows that were both added and removed in it.</summary>
-    public RowChange[] CollectChanges() =>
-        [.. _changed.All.Where(static change => !change.Before.IsRemoval || !change.After.IsRemoval)];
+    /// <inheritdoc cref="ChangedRows.Collect"/>
+    public RowChange[] CollectChanges() => _changed.Collect();
 
     /// <summary>Begins the next checkpoint interval. The changes so far stay in memory until <see cref="MoveTo"/>.</summary>
     public void Seal()
@@ -181,7 +181,7 @@ internal sealed class TableBuffer
     {
         (_checkpoint, _heads) = (checkpoint, HeadsOf(checkpoint));
         Cache.MoveTo(checkpoint);
-        _uncached = _sealed.All.GetEnumerator();
+        _cached = 0;
         UpdateCaches(MaxUpdatesAtOnce);
         _empty = _empty.RemoveShort(out _);
     }
@@ -191,23 +191,25 @@ internal sealed class TableBuffer
 
     private void UpdateCaches(int rows)
     {
-        for (; _uncached is not null && rows > 0; rows--)
+        for (; _cached is { } next && rows > 0; rows--)
         {
-            if (_uncached.MoveNext())
+            if (next < _sealed.Count)
             {
-                Cache.Update(_uncached.Current);
-                _upperBounds.OnStored(_uncached.Current.After.KeySpan);
+                var (change, hash) = _sealed[next];
+                Cache.Update(change, hash);
+                _upperBounds.OnStored(change.After.KeySpan);
+                _cached = next + 1;
             }
             else
             {
-                _uncached = null;
+                _cached = null;
                 _sealed.Clear();
             }
         }
     }
 
     /// <summary>Returns a key's row at the start of this interval. A removal stands for an absent row.</summary>
-    private Row GetUnchanged(ReadOnlySpan<byte> key) => _sealed.Find(key) ?? Cache.Find(key) ?? ReadStored(key);
+    private Row GetUnchanged(HashedKey key) => _sealed.Find(key) ?? Cache.Find(key) ?? ReadStored(key.Bytes);
 
     private Row ReadStored(ReadOnlySpan<byte> key)
     {

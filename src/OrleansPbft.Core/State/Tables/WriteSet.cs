@@ -13,7 +13,7 @@ internal sealed class WriteSet
     private static readonly ImmutableSortedSet<Row> None = ImmutableSortedSet.Create<Row>(Row.ByKey);
 
     private List<Write> _log = [];
-    private Dictionary<Row, int> _latest = new(Row.ByKey); // each written key -> its last entry in the log
+    private KeyIndex _latest = new(); // each written key -> its last entry in the log
     private ImmutableSortedSet<Row> _sorted = None; // the result of the first _sortedCount entries
     private KeyBuckets _sortedBuckets; // _sorted has only their keys
     private int _sortedCount;
@@ -24,20 +24,23 @@ internal sealed class WriteSet
     public long Weight { get; private set; }
 
     /// <summary>Returns the last write of a key, which may be a removal; null if the key was not written.</summary>
-    public Row? Find(ReadOnlySpan<byte> key) =>
-        Count > 0 && _latest.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(key, out var index)
-            ? _log[index].Change.After
-            : null;
+    public Row? Find(HashedKey key) => SlotOf(key) is >= 0 and var slot ? _log[(int)_latest[slot]].Change.After : null;
 
     public void Add(RowChange change)
     {
-        ref var latest = ref CollectionsMarshal.GetValueRefOrAddDefault(_latest, change.After, out var wasWritten);
-        if (wasWritten)
+        HashedKey key = change.After.KeySpan;
+        if (SlotOf(key) is >= 0 and var slot)
+        {
+            (var latest, _latest[slot]) = ((int)_latest[slot], Count);
             CollectionsMarshal.AsSpan(_log)[latest].IsOverwritten = true;
-        _log.Add(
-            wasWritten ? new(change, latest, _log[latest].IsNew) : new(change, Previous: -1, change.Before.IsRemoval)
-        );
-        latest = Count - 1;
+            _log.Add(new(change, latest, _log[latest].IsNew));
+        }
+        else
+        {
+            _latest.Add(key.Hash, Count);
+            _log.Add(new(change, Previous: -1, change.Before.IsRemoval));
+        }
+
         Weight += _log[^1].Weight;
     }
 
@@ -45,15 +48,16 @@ internal sealed class WriteSet
     public RowChange RemoveLast()
     {
         var (change, previous, _) = _log[^1];
+        var slot = SlotOf(change.After.KeySpan);
         Weight -= _log[^1].Weight;
         _log.RemoveAt(Count - 1);
         if (previous < 0)
         {
-            _latest.Remove(change.After);
+            _latest.RemoveAt(slot);
         }
         else
         {
-            _latest[change.After] = previous;
+            _latest[slot] = previous;
             CollectionsMarshal.AsSpan(_log)[previous].IsOverwritten = false;
         }
 
@@ -120,13 +124,21 @@ internal sealed class WriteSet
     public void Clear()
     {
         if (_log.Capacity > MaxReusedCapacity)
-            (_log, _latest) = ([], new(Row.ByKey));
+            (_log, _latest) = ([], new());
         _log.Clear();
         _latest.Clear();
         _sorted = None;
         _sortedBuckets = default;
         _sortedCount = 0;
         Weight = 0;
+    }
+
+    private int SlotOf(HashedKey key)
+    {
+        var slot = _latest.Find(key.Hash);
+        while (slot >= 0 && !key.Bytes.SequenceEqual(_log[(int)_latest[slot]].Change.After.KeySpan))
+            slot = _latest.Find(key.Hash, after: slot);
+        return slot;
     }
 
     /// <param name="Previous">The index of the key's previous write; -1 if there is none.</param>
