@@ -34,6 +34,7 @@ var port = new Option<int>("--port")
     Description = "The first of 8 ports on loopback, for a new federation.",
     DefaultValueFactory = _ => 23400,
 };
+var repeat = new Option<int>("--repeat") { Description = "How often each attack runs.", DefaultValueFactory = _ => 1 };
 var large = new Option<bool>("--large-batches") { Description = "Use the options for distant members." };
 var command = new RootCommand(
     "Measures what one faulty replica, client or stranger costs the honest callers of a federation."
@@ -46,6 +47,7 @@ var command = new RootCommand(
     callers,
     port,
     large,
+    repeat,
 };
 command.SetAction(async parsed =>
 {
@@ -75,6 +77,7 @@ command.SetAction(async parsed =>
         $"{parsed.GetValue(callers)}"
     );
     var benchmark = new AttackBenchmark(federation, honest, TimeSpan.FromSeconds(parsed.GetValue(seconds)));
-    return await benchmark.RunAsync(attacks) ? 0 : 1;
+    Attack[] runs = [.. attacks.SelectMany(attack => Enumerable.Repeat(attack, parsed.GetValue(repeat)))];
+    return await benchmark.RunAsync(runs) ? 0 : 1;
 });
 return await command.Parse(args).InvokeAsync();

@@ -7,6 +7,7 @@ internal enum Target
     Signed,
     Distant,
     New,
+    NewApplication,
 }
 
 /// <summary>
@@ -17,6 +18,8 @@ internal static class TargetReport
 {
     /// <summary>How many payments a second arrive at random times at distant members.</summary>
     public const int RandomRate = 200;
+
+    private const int FirstSeconds = 20;
 
     private static readonly Checkout[] Both = [Checkout.Current, Checkout.Baseline];
 
@@ -29,7 +32,15 @@ internal static class TargetReport
             $"A cell has the medians of this checkout and the baseline, from {schedule.Rounds} rounds of "
                 + $"{payments.Duration.TotalSeconds} s, and their ratio with the range of the rounds."
         );
-        MarkdownTable.PrintHead("work", "calls a second", "median, ms", "p99, ms", "a replica, µs", "the client, µs");
+        MarkdownTable.PrintHead(
+            "work",
+            "calls a second",
+            "median, ms",
+            "p99, ms",
+            "a replica, µs",
+            "serial, µs",
+            "the client, µs"
+        );
         foreach (var target in targets)
         {
             var (title, measuring) = target switch
@@ -42,6 +53,10 @@ internal static class TargetReport
                 Target.Distant => (
                     $"distant members, {RandomRate} payments a second",
                     CompareAsync(payments with { Rate = RandomRate }, schedule, delay)
+                ),
+                Target.NewApplication => (
+                    $"payments in the first {FirstSeconds} s of an application, {payments.Callers} callers",
+                    CompareNewApplicationsAsync(payments, schedule)
                 ),
                 _ => ("lone writes in a new federation", CompareNewAsync(schedule)),
             };
@@ -92,6 +107,21 @@ internal static class TargetReport
             return measured;
         });
 
+    /// <summary>Starts a federation with grains for each turn, opens few accounts, and pays without a warm-up.</summary>
+    private static Task<Dictionary<Checkout, List<Measurement>>> CompareNewApplicationsAsync(
+        Workload payments,
+        Schedule schedule
+    ) => Turns.TakeAsync(Both, schedule.Rounds, async checkout =>
+        {
+            using var federation = new BusinessCluster(checkout, 7600);
+            var first = payments with { Keys = 20_000, Duration = TimeSpan.FromSeconds(FirstSeconds) };
+            await federation.StartAsync(BusinessCluster.DeployedLedgerMiB);
+            await federation.FillAsync(first);
+            var measured = await federation.Load.MeasureAsync(first);
+            Progress.Report($"{checkout}", measured);
+            return measured;
+        });
+
     private static void Print(string title, Dictionary<Checkout, List<Measurement>> rounds)
     {
         var (current, baseline) = (rounds[Checkout.Current], rounds[Checkout.Baseline]);
@@ -101,6 +131,7 @@ internal static class TargetReport
             Cell(static round => 1000 * round.Median, "N1"),
             Cell(static round => 1000 * round.P99, "N0"),
             Cell(static round => 1e6 * round.ProcessorTime, "N0"),
+            Cell(static round => 1e6 * round.SerialTime, "N0"),
             Cell(static round => 1e6 * round.ClientTime, "N0")
         );
 
