@@ -17,6 +17,7 @@ internal static class GrainRows
     [
         new(CollectionHeader.Entries, OnImport.Copy) { IsByType = true },
         GrainMetadata.Kind,
+        new(MetadataJoin.BegunKey, OnImport.Rebuild) { FormatVersion = 3 },
         .. ClientDirectory.Rows,
         new(SealingKeys, OnImport.Copy) { FormatVersion = 3 },
         .. WorkStore.Rows,

@@ -134,7 +134,7 @@ internal sealed class ReplicatedGrainService
             ? $"scheduled work (last failed: {work})"
             : GrainCall.NameIn(SignedCall.TryParse(operation)?.Call.Encode() ?? operation) ?? "a malformed call";
 
-    public byte[]? ToText(ReadOnlyMemory<byte> value) => StoredForm.TryToJson(value);
+    public byte[]? ToText(ReadOnlyMemory<byte> value) => StoredForm.TryToJson(JoinedRow.Split(value).Record);
 
     /// <summary>The name of a client; null if it has none. Call this between requests.</summary>
     public string? FindName(ClientId client) => new ClientDirectory(Values, RoleAuthority).Find(client)?.Name;
@@ -192,10 +192,9 @@ internal sealed class ReplicatedGrainService
 
     bool ILedgerAccess.IsNamed(ClientId client) => ClientDirectory.Contains(Values, client);
 
-    IEnumerable<IEnumerable<byte[]>> IPrefetchedService.PredictKeys(
-        IEnumerable<(ClientId Client, ReadOnlyMemory<byte> Bytes)> operations,
-        RowCache cache
-    ) => new RowPredictor(_classes, GrainFeatures.Create(), cache).Predict(operations);
+    IEnumerable<byte[]> IPrefetchedService.PredictKeys(
+        IEnumerable<(ClientId Client, ReadOnlyMemory<byte> Bytes)> operations
+    ) => RowPredictor.Predict(_classes, operations).Select(Encoding.UTF8.GetBytes);
 
     IEnumerable<byte[]> IPrefetchedService.PredictExpiring(
         Instant now,

@@ -39,7 +39,8 @@ internal sealed class ExportWriter(Stream output, Stream spool, JavaScriptEncode
         {
             if (row.KeySpan is [OrderedStore.HiddenMark, .. var prefix])
                 _cleared.Add(prefix.ToArray());
-            WriteLine(service, row);
+            foreach (var line in JoinedRow.Separate(row))
+                WriteLine(service, line);
         }
     }
 

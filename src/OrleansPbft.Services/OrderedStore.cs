@@ -82,6 +82,14 @@ internal sealed class OrderedStore
 
     public Row? Find(ReadOnlySpan<byte> key) => _table.Get(key) is { } row && HiddenPrefixOf(key) is null ? row : null;
 
+    /// <summary>Like <see cref="Find"/>, but not counted, for a key that the caller is about to write.</summary>
+    public Row? Peek(ReadOnlySpan<byte> key)
+    {
+        var (visited, row) = (BytesVisited, Find(key));
+        BytesVisited = visited;
+        return row;
+    }
+
     /// <inheritdoc cref="StateTable.Scan"/>
     public IEnumerable<Row> Scan(KeyRange keys, bool isDescending = false)
     {
@@ -108,7 +116,7 @@ internal sealed class OrderedStore
     /// <exception cref="InvalidOperationException">The key has a prefix that is still being deleted.</exception>
     public Row Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
-        var entry = CreateEntry(key, value);
+        var entry = CreateEntry(key, value, Revision + 1);
         Apply(entry);
         return entry;
     }
@@ -117,7 +125,21 @@ internal sealed class OrderedStore
     /// <inheritdoc cref="Put" path="/exception"/>
     public void Insert(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
-        _table.Insert(CreateEntry(key, value));
+        _table.Insert(CreateEntry(key, value, Revision + 1));
+        Revision++;
+    }
+
+    /// <summary>Like <see cref="Insert"/>, for a <see cref="Row.Constant"/>.</summary>
+    public void InsertConstant(ReadOnlySpan<byte> key, byte value)
+    {
+        _table.Insert(CreateEntry(key, [value], version: 0));
+        Revision++;
+    }
+
+    /// <summary>Deletes an entry of <see cref="InsertConstant"/> that is known to exist, without a look-up.</summary>
+    public void DeleteConstant(ReadOnlySpan<byte> key, byte value)
+    {
+        _table.Replace(new(Row.Constant(key, value), Row.Removal(key)));
         Revision++;
     }
 
@@ -244,7 +266,7 @@ internal sealed class OrderedStore
         return first is { } mark ? KeyRange.OfPrefix(mark.KeySpan[1..]) : null;
     }
 
-    private Row CreateEntry(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    private Row CreateEntry(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long version)
     {
         Row.RequireFit(key, value);
         if (HiddenPrefixOf(key) is not null)
@@ -252,7 +274,7 @@ internal sealed class OrderedStore
                 "The prefix of this key is being deleted. New entries need another one."
             );
         BytesWritten += key.Length + value.Length;
-        return new(key, Revision + 1, value);
+        return new(key, version, value);
     }
 
     private Row? Apply(Row change)

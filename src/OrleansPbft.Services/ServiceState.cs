@@ -26,6 +26,9 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
 
     private long _recordCost;
 
+    public static Comparer<string> KeyOrder { get; } =
+        Comparer<string>.Create(static (left, right) => BytesOf(left).SequenceCompareTo(BytesOf(right)));
+
     /// <summary>
     /// The accumulated cost of all accesses, in the unit of <see cref="StateTable.BytesVisited"/>. Replicas agree only
     /// on the increase during an operation, and not on the absolute value.
@@ -43,7 +46,12 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
     public void AddRecordCost(long cost) => _recordCost += cost;
 
     /// <summary>Deletes a value with all its parts. Returns false if there is no value at <paramref name="key"/>.</summary>
-    public bool Delete(string key) => DeleteParts(BytesOf(key, stackalloc byte[ShortKeyBytes]), 0);
+    public bool Delete(string key)
+    {
+        var bytes = BytesOf(key, stackalloc byte[ShortKeyBytes]);
+        TryKeepJoined(key, bytes, record: []);
+        return DeleteParts(bytes, 0);
+    }
 
     /// <summary>Enumerates the keys with a prefix, and their values. The state must not change meanwhile.</summary>
     /// <param name="from">The inclusive lower bound, without the prefix.</param>
@@ -128,6 +136,8 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
         if (value.Length > MaxBytes)
             throw new OperationRejectedException($"The value at {key} takes more than {MaxBytes} bytes.");
         var bytes = BytesOf(key, stackalloc byte[ShortKeyBytes]);
+        if (TryKeepJoined(key, bytes, value))
+            return;
         var (part, mayHaveMore) = (0, false);
         do
         {
@@ -146,6 +156,53 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
             PutBytes(key, value);
         else
             store.Insert(BytesOf(key, stackalloc byte[ShortKeyBytes]), value);
+    }
+
+    /// <inheritdoc cref="OrderedStore.InsertConstant"/>
+    public void InsertConstant(string key, byte value) =>
+        store.InsertConstant(BytesOf(key, stackalloc byte[ShortKeyBytes]), value);
+
+    /// <inheritdoc cref="OrderedStore.DeleteConstant"/>
+    public void DeleteConstant(string key, byte value) =>
+        store.DeleteConstant(BytesOf(key, stackalloc byte[ShortKeyBytes]), value);
+
+    /// <summary>Gets the metadata of the grain whose record has a key; null if it has none.</summary>
+    public ReadOnlyMemory<byte>? FindMetadata(string key) =>
+        Find(key) is { } row && JoinedRow.Split(row).Metadata is { IsEmpty: false } joined
+            ? joined
+            : FindBytes(JoinedRow.MetadataPrefix + key);
+
+    /// <summary>Replaces that metadata, or deletes it if it is empty. It stays in a <see cref="JoinedRow"/> while it fits.</summary>
+    /// <param name="mayStayJoined">False to give it a row of its own.</param>
+    public void PutMetadata(string key, ReadOnlySpan<byte> metadata, bool mayStayJoined)
+    {
+        if (Find(key) is { } row && JoinedRow.Split(row) is (var record, { IsEmpty: false }))
+        {
+            var joined = mayStayJoined ? JoinedRow.TryJoin(record.Span, metadata) : null;
+            store.Put(row.KeySpan, joined is null ? record.Span : joined);
+            if (joined is not null)
+                return;
+        }
+
+        if (metadata.IsEmpty)
+            Delete(JoinedRow.MetadataPrefix + key);
+        else
+            PutBytes(JoinedRow.MetadataPrefix + key, metadata);
+    }
+
+    /// <summary>Moves that metadata from its own row into the record's, if both are small and a check of the metadata passes.</summary>
+    public void JoinMetadata(string key, Predicate<ReadOnlyMemory<byte>> mayJoin)
+    {
+        if (
+            Find(key) is not { } row
+            || !JoinedRow.Split(row).Metadata.IsEmpty
+            || FindBytes(JoinedRow.MetadataPrefix + key) is not { } metadata
+            || !mayJoin(metadata)
+            || JoinedRow.TryJoin(row.Value.Span, metadata.Span) is not { } joined
+        )
+            return;
+        store.Put(row.KeySpan, joined);
+        store.Delete(BytesOf(JoinedRow.MetadataPrefix + key));
     }
 
     /// <summary>
@@ -192,12 +249,29 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
     private ReadOnlyMemory<byte> ValueOf(Row first)
     {
         if (first.Value.Length != PartBytes)
-            return first.Value;
+            return JoinedRow.Split(first).Record;
         var value = new ArrayBufferWriter<byte>(2 * PartBytes);
         var (key, part) = (first.Key.ToArray(), 0);
         for (Row? next = first; next is not null; next = store.Find(PartKey(key, ++part)))
             value.Write(next.Value.Value.Span);
         return value.WrittenMemory;
+    }
+
+    /// <summary>Replaces the record of a joined row. Returns false if it is not joined, or its metadata has had to move out.</summary>
+    private bool TryKeepJoined(string key, ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> record)
+    {
+        if (
+            key is ['~', ..]
+            || store.Peek(bytes) is not { } row
+            || JoinedRow.Split(row) is not (_, { IsEmpty: false } metadata)
+        )
+            return false;
+        var joined = JoinedRow.TryJoin(record, metadata.Span);
+        if (joined is null)
+            PutBytes(JoinedRow.MetadataPrefix + key, metadata.Span);
+        else
+            PutPart(bytes, joined);
+        return joined is not null;
     }
 
     /// <returns>The size that the part had before.</returns>

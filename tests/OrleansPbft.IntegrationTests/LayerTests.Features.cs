@@ -27,6 +27,7 @@ public sealed partial class LayerTests
         ("Files", ""),
         ("Migrations", ""),
         ("Holds", ""),
+        ("Metadata", ""),
         ("Indexes", "Holds Migrations States"),
         ("Streams", "Events"),
         ("History", "Events"),
@@ -34,7 +35,7 @@ public sealed partial class LayerTests
         ("Sealing", ""),
         ("Feed", "Events History Migrations States"),
         ("Owners", "Feed History Indexes"),
-        ("Work", "Holds Indexes Migrations Outbox Owners Streams"),
+        ("Work", "Holds Indexes Metadata Migrations Outbox Owners Streams"),
     ];
 
     [Fact]

@@ -2,12 +2,15 @@ namespace OrleansPbft.Core;
 
 /// <summary>One row that a call has written.</summary>
 /// <param name="Delta">The <see cref="ValueDelta"/>; empty if the row is removed.</param>
-/// <param name="IsNew">True if the row did not exist, so that other replicas can skip a look-up.</param>
+/// <param name="IsKnown">
+/// True if other replicas can skip a look-up. The row did not exist, or it is a <see cref="Row.Constant"/> that is removed,
+/// and whose value stands in place of the version.
+/// </param>
 internal readonly record struct RowWrite(
     ReadOnlyMemory<byte> Key,
     long Version,
     ReadOnlyMemory<byte> Delta,
-    bool IsNew
+    bool IsKnown
 );
 
 /// <summary>
@@ -16,7 +19,7 @@ internal readonly record struct RowWrite(
 /// </summary>
 /// <remarks>
 /// <para>Encoded with <see cref="Varint"/>: status ‖ result ‖ table's header ‖ notes ‖ row*. A row is: how many bytes
-/// its key shares with the previous key, doubled, plus 1 for a new row ‖ the rest of the key ‖ version ‖ delta. The keys
+/// its key shares with the previous key, doubled, plus 1 for a known row ‖ the rest of the key ‖ version ‖ delta. The keys
 /// are in ascending order. A call that the trial has skipped has an empty encoding.</para>
 /// <para>The source of all deltas is the old values of the written rows, one after the other. So bytes that move from
 /// one row to another, as between the parts of a large value, are not sent again. The operation follows them,
@@ -52,7 +55,7 @@ internal readonly record struct CallOutcome(
             if (shared < 0 || shared > Math.Min(MaxSharedKeyBytes, key.Length))
                 throw new FormatException("An outcome has a malformed key.");
             key = [.. key.AsSpan(0, (int)shared), .. reader.ReadPrefixed().Span];
-            outcome.Writes.Add(new(key, reader.ReadVarint(), reader.ReadPrefixed(), IsNew: (prefix & 1) == 1));
+            outcome.Writes.Add(new(key, reader.ReadVarint(), reader.ReadPrefixed(), IsKnown: (prefix & 1) == 1));
         }
 
         return outcome;
@@ -65,8 +68,12 @@ internal readonly record struct CallOutcome(
         var changes = new RowChange[Writes.Count];
         for (var i = 0; i < changes.Length; i++)
         {
-            var key = Writes[i].Key.Span;
-            changes[i] = new(Writes[i].IsNew ? Row.Removal(key) : table.Find(key, lease: null), After: default);
+            var (key, version, delta, isKnown) = Writes[i];
+            var before =
+                !isKnown ? table.Find(key.Span, lease: null)
+                : delta.IsEmpty ? Row.Constant(key.Span, (byte)version)
+                : Row.Removal(key.Span);
+            changes[i] = new(before, After: default);
         }
 
         using var source = new DeltaSource(changes, operation);
@@ -114,14 +121,15 @@ internal readonly record struct CallOutcome(
             ReadOnlySpan<byte> previousKey = [];
             for (var i = 0; i < changes.Length; i++)
             {
-                var row = changes[i].After;
+                var (before, row) = changes[i];
+                var removesConstant = row.IsRemoval && before.IsConstant;
                 _delta.ResetWrittenCount();
                 if (!row.IsRemoval)
                     deltas.Write(_delta, row.Value.Span, source.Places[i]);
                 var shared = Math.Min(MaxSharedKeyBytes, previousKey.CommonPrefixLength(row.KeySpan));
-                _outcome.WriteVarint((shared << 1) | (changes[i].Before.IsRemoval ? 1 : 0));
+                _outcome.WriteVarint((shared << 1) | (before.IsRemoval || removesConstant ? 1 : 0));
                 _outcome.WritePrefixed(row.KeySpan[shared..]);
-                _outcome.WriteVarint(row.Version);
+                _outcome.WriteVarint(removesConstant ? before.Value.Span[0] : row.Version);
                 _outcome.WritePrefixed(_delta.WrittenSpan);
                 previousKey = row.KeySpan;
             }

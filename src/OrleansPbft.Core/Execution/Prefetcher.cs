@@ -80,14 +80,14 @@ internal sealed class Prefetcher(ReplicaContext context, ReplicatedState state) 
                 var operations = addressed.Select(operation =>
                     (operation.Client, ServiceAddress.Remove(operation.Bytes, services.Count))
                 );
-                var rounds =
+                var keys =
                     service is IEndorsedService && batch.Outcome is { } outcome
-                        ? [ReplacedKeys(outcome)]
-                        : service.PredictKeys(operations, caches[index]);
-                var expiring = service.PredictExpiring(batch.Timestamp, addressed.Count(), keys =>
-                    rows.Scan(caches[index].Table, keys)
+                        ? ReplacedKeys(outcome)
+                        : service.PredictKeys(operations);
+                var expiring = service.PredictExpiring(batch.Timestamp, addressed.Count(), range =>
+                    rows.Scan(caches[index].Table, range)
                 );
-                Load(caches[index], rounds.Append(expiring), checkpoint, rows);
+                Load(caches[index], [keys, expiring], checkpoint, rows);
             }
         }
         catch (DamagedStateException)
@@ -122,7 +122,7 @@ internal sealed class Prefetcher(ReplicaContext context, ReplicatedState state) 
 
     /// <summary>A replica that has not run the calls reads only these rows.</summary>
     private static IEnumerable<byte[]> ReplacedKeys(BatchOutcome outcome) =>
-        outcome.Writes.Where(static write => !write.IsNew).Select(static write => write.Key.ToArray());
+        outcome.Writes.Where(static write => !write.IsKnown).Select(static write => write.Key.ToArray());
 
     private Batch? FindBatch(SequenceNumber sequence) =>
         Replica.RunningJob is Trial trial && trial.Sequence == sequence

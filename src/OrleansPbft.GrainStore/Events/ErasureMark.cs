@@ -7,7 +7,7 @@ namespace OrleansPbft.GrainStore;
 /// <remarks>The transaction's own copies stay, so that it can announce the erasure, and has a receipt.</remarks>
 internal readonly struct ErasureMark(ServiceState state, GrainPath grain)
 {
-    private const string Name = "erasure";
+    private const string Name = GrainMetadata.Erasure;
 
     /// <summary>The first position of that transaction; null if there was none since FormatVersion 2.</summary>
     /// <remarks>An import keeps it only for the publishers of failed items.</remarks>

@@ -11,7 +11,8 @@ namespace OrleansPbft.GrainStore;
 /// has lost, stays invalid however far the log grows.</para>
 /// <para>The events are in <see cref="EventSegments"/>. For the readers of one key, each event links to the previous
 /// event of its key, and the key's <i>marker</i> has the newest. Every 16th event of a key also has a row in an index,
-/// so that no reader follows many links. Thus the marker is the only row that each event adds to a checkpoint.</para>
+/// so that no reader follows many links. The marker of a stored grain is in its <see cref="GrainMetadata"/>,
+/// and any other marker is the only row that its event adds to a checkpoint.</para>
 /// <para>The events of other keys soon displace the last event of a quiet key. Its marker then proves that a reader at
 /// that position has missed nothing. The markers are limited too. They are written in generations, of which only the
 /// last two are kept.</para>
@@ -39,6 +40,7 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
     private const int MaxSegmentBytes = 1 << 10; // each append copies the segment
     private const int MinSegments = 16; // in a full log
     private const int IndexInterval = 16;
+    private const string MarkerName = "event";
 
     private readonly EventSegments _segments = new(state, log);
     private readonly string _header = HeaderPrefix + log;
@@ -50,12 +52,10 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
     public IEnumerable<StoredEvent> All =>
         AsVisible(After(default)).Where(static published => published.Name != StoredEvent.ErasedName);
 
+    private bool IsOfGrains => log is not ['~', ..];
+
     /// <summary>The names of the logs that have ever had an event.</summary>
     public static IEnumerable<string> PublishersIn(ServiceState state) => state.Keys(HeaderPrefix);
-
-    /// <summary>Returns the prefix of a log's current markers, from its stored header.</summary>
-    public static string MarkersOf(string name, ReadOnlyMemory<byte> header) =>
-        MarkerKeyOf(name, EventLogHeader.Format.Decode(header)?.Generation ?? 0, key: "");
 
     /// <summary>
     /// Returns the topics for which a reader waits, if it wants new events of one grain or stream key, or of all keys
@@ -85,12 +85,18 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
 
     /// <summary>Appends an event, and drops the oldest ones that no longer fit.</summary>
     /// <param name="topics">Receives the topics whose readers must be woken.</param>
+    /// <param name="usesMetadata">True to keep a grain's marker in its metadata, until <see cref="ReleaseMarker"/>.</param>
     /// <exception cref="OperationRejectedException">The event is too large.</exception>
-    public void Append(StoredEvent published, ICollection<string> topics, bool isReadByKey = true)
+    public void Append(
+        StoredEvent published,
+        ICollection<string> topics,
+        bool isReadByKey = true,
+        bool usesMetadata = false
+    )
     {
         var header = Load();
         Invariant.RequireAbove(published.Position, header.Latest, "the positions in a log of events grow");
-        var stored = isReadByKey ? Link(header, published, topics) : StoredEvent.Format.Encode(published);
+        var stored = isReadByKey ? Link(header, published, topics, usesMetadata) : StoredEvent.Format.Encode(published);
         while (!_segments.TryAppend(header.Tail, stored, Math.Min(MaxSegmentBytes, capacity / MinSegments)))
             header.Tail++;
         header.Latest = published.Position;
@@ -107,6 +113,17 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
 
         state.Put(_header, header);
         topics.Add(log);
+    }
+
+    /// <summary>Moves the marker of a grain that does not exist from its metadata to its generation, with which it will expire.</summary>
+    public void ReleaseMarker(string key)
+    {
+        if (FindInMetadata(key) is not { } marker)
+            return;
+        var header = Load();
+        new GrainMetadata(state, new(log, key)).Set(MarkerName, null);
+        if (marker.Position > header.Forgotten)
+            state.Put(MarkerKeyOf(header.Generation - (marker.Position > header.GenerationStart ? 0 : 1), key), marker);
     }
 
     /// <summary>Begins an empty log at a position, so that a reader at an earlier one is told that it has missed events.</summary>
@@ -287,15 +304,21 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
     }
 
     /// <summary>Makes an event the newest of its key, and returns it encoded.</summary>
-    private byte[] Link(EventLogHeader header, StoredEvent published, ICollection<string> topics)
+    private byte[] Link(EventLogHeader header, StoredEvent published, ICollection<string> topics, bool usesMetadata)
     {
         var previous = MarkerOf(header, published.Key);
         published = published with { Previous = previous.Position, Number = previous.Number + 1 };
         var stored = EncodeLimited(published); // before any write, because a grain may catch the refusal
-        var marker = MarkerKeyOf(log, header.Generation, published.Key);
-        state.Put(marker, new EventMarker(published.Position, published.Number));
+        var (row, marker) = (
+            MarkerKeyOf(header.Generation, published.Key),
+            new EventMarker(published.Position, published.Number)
+        );
+        if (usesMetadata && IsOfGrains)
+            new GrainMetadata(state, new(log, published.Key)).Set(MarkerName, state.Encode(EventMarker.Format, marker));
+        else
+            state.Put(row, marker);
         if (previous.Position <= header.GenerationStart)
-            header.GenerationBytes += Encoding.UTF8.GetByteCount(marker) + MarkerBytes;
+            header.GenerationBytes += Encoding.UTF8.GetByteCount(row) + MarkerBytes;
         if (IsIndexed(published))
             state.PutBytes(IndexKeyOf(published), [0]);
         topics.Add($"{log}/{published.Key}");
@@ -316,7 +339,7 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
 
     private void BeginGeneration(EventLogHeader header)
     {
-        state.DeletePrefix(MarkerKeyOf(log, header.Generation - 1, key: ""));
+        state.DeletePrefix(MarkerKeyOf(header.Generation - 1, key: ""));
         header.Generation++;
         header.GenerationBytes = 0;
         header.Forgotten = header.GenerationStart;
@@ -342,13 +365,25 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
             && _segments.Find(position, header.Head, header.Tail).IndexOf(position) >= 0
         );
 
+    /// <remarks>A marker in the metadata counts exactly as long as its row would have lasted.</remarks>
     private EventMarker MarkerOf(EventLogHeader header, string key) =>
-        state.Get(EventMarker.Format, MarkerKeyOf(log, header.Generation, key))
-        ?? (header.Generation > 0 ? state.Get(EventMarker.Format, MarkerKeyOf(log, header.Generation - 1, key)) : null)
-        ?? new(header.Forgotten, Number: 0);
+        (
+            FindInMetadata(key)
+            ?? state.Get(EventMarker.Format, MarkerKeyOf(header.Generation, key))
+            ?? (header.Generation > 0 ? state.Get(EventMarker.Format, MarkerKeyOf(header.Generation - 1, key)) : null)
+        )
+            is { } marker
+        && marker.Position > header.Forgotten
+            ? marker
+            : new(header.Forgotten, Number: 0);
 
-    private static string MarkerKeyOf(string name, long generation, string key) =>
-        string.Create(CultureInfo.InvariantCulture, $"{MarkerPrefix}{name}/{generation}/{key}");
+    private EventMarker? FindInMetadata(string key) =>
+        IsOfGrains && new GrainMetadata(state, new(log, key)).Find(MarkerName) is { } stored
+            ? state.Decode(EventMarker.Format, stored)
+            : null;
+
+    private string MarkerKeyOf(long generation, string key) =>
+        string.Create(CultureInfo.InvariantCulture, $"{MarkerPrefix}{log}/{generation}/{key}");
 
     private string IndexOf(string key) => IndexPrefix + new GrainPath(log, key).Prefix;
 

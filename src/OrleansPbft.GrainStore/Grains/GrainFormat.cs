@@ -72,6 +72,9 @@ internal readonly record struct GrainFormat(int Version)
     /// <summary>Clients upload files, whose operations the ledger leaves out.</summary>
     public bool HasFiles => IsFrom(3);
 
+    /// <summary>A small grain has one row with its metadata and the marker of its events, and listings are constant rows.</summary>
+    public bool JoinsRows => IsFrom(3);
+
     public static GrainFormat Of(ProtocolOptions options) => new(options.FormatVersion);
 
     /// <summary>That of a batch. A local cluster replays earlier batches with their own version.</summary>

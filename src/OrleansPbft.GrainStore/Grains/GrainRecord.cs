@@ -26,7 +26,6 @@ internal sealed class GrainRecord
     public const string Used = GrainStates.UsedPrefix;
 
     private readonly List<(string Name, ReadOnlyMemory<byte> Bytes)> _members = new(capacity: 1); // in the order of their names
-    private bool _hasChanged;
 
     /// <param name="isCharged">False if the reading must not count towards the steps of the running call.</param>
     public GrainRecord(ReadOnlyMemory<byte>? stored, bool isCharged = true)
@@ -53,15 +52,17 @@ internal sealed class GrainRecord
         }
         catch (Exception failure) when (StoredForm.IsDamage(failure) || failure is CodecException)
         {
-            throw new OperationRejectedException("A grain's record is damaged: its bytes are not in the stored form.");
+            throw Damaged();
         }
 
-        _hasChanged = false;
+        HasChanged = false;
     }
 
     public static ReadOnlyMemory<byte> NoFields { get; } = new[] { MessagePackCode.MinFixMap };
 
     public IReadOnlyList<(string Name, ReadOnlyMemory<byte> Bytes)> Members => _members;
+
+    public bool HasChanged { get; private set; }
 
     /// <summary>True if the record has a collection, or a state that a call has written or used.</summary>
     public bool HasStates =>
@@ -90,6 +91,9 @@ internal sealed class GrainRecord
         }
     }
 
+    public static OperationRejectedException Damaged() =>
+        new("A grain's record is damaged: its bytes are not in the stored form.");
+
     /// <summary>Removes <see cref="Default"/> or <see cref="Used"/> from the name of a member.</summary>
     public static string WithoutPrefix(string member) =>
         member.StartsWith(Default, StringComparison.Ordinal) ? member[Default.Length..]
@@ -107,6 +111,8 @@ internal sealed class GrainRecord
         using var buffer = MessagePackBuffer.Rent();
         return Join(members, buffer).ToArray();
     }
+
+    public byte[] Encode() => Join(_members);
 
     /// <summary>Gets a member as it is stored; null if there is none.</summary>
     public ReadOnlyMemory<byte>? Find(string name) =>
@@ -156,20 +162,20 @@ internal sealed class GrainRecord
         var (target, earlier) = (new GrainRecord(stored, isCharged: false), new GrainRecord(source, isCharged: false)); // both were charged before
         foreach (var (key, bytes) in earlier.Members.Where(one => keys.Contains(one.Name)))
             target.Set(key, bytes);
-        if (target._hasChanged)
+        if (target.HasChanged)
             Set(member, Join(target._members));
     }
 
     public void Clear()
     {
-        _hasChanged |= _members.Count > 0;
+        HasChanged |= _members.Count > 0;
         _members.Clear();
     }
 
     public void Set(string name, ReadOnlyMemory<byte> bytes)
     {
         var i = IndexOf(name);
-        _hasChanged |= i < 0 || !_members[i].Bytes.Span.SequenceEqual(bytes.Span);
+        HasChanged |= i < 0 || !_members[i].Bytes.Span.SequenceEqual(bytes.Span);
         if (i < 0)
             _members.Insert(~i, (name, bytes));
         else
@@ -181,14 +187,14 @@ internal sealed class GrainRecord
         if (IndexOf(name) is not (>= 0 and var i))
             return;
         _members.RemoveAt(i);
-        _hasChanged = true;
+        HasChanged = true;
     }
 
     /// <summary>Writes what has changed. An empty record is deleted.</summary>
     /// <exception cref="OperationRejectedException">The record is too large.</exception>
     public void Save(ServiceState state, string path)
     {
-        if (!_hasChanged)
+        if (!HasChanged)
             return;
         if (_members.Count == 0)
         {

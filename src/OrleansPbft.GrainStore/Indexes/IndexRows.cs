@@ -4,6 +4,7 @@ namespace OrleansPbft.GrainStore;
 /// <remarks>
 /// Queries scan the <em>listings</em>: rows whose keys are a term and a grain's key. The grain's
 /// <see cref="GrainMetadata"/> has the term too, so that removing a listing needs neither the old state nor the old code.
+/// A term in an array says that its listing is a <see cref="Row.Constant"/>, whose removal needs no look-up either.
 /// </remarks>
 internal class IndexRows(ServiceState state, string grain, string prefix)
 {
@@ -39,10 +40,6 @@ internal class IndexRows(ServiceState state, string grain, string prefix)
 
     public void Save(IndexParts parts) => state.Put(prefix + PartsKey, parts);
 
-    /// <summary>Finds the key of a grain's listing in its stored metadata; null if it has none.</summary>
-    public static string? FindListing(string rows, GrainPath grain, ReadOnlyMemory<byte> metadata) =>
-        ReadTerm(GrainMetadata.Find(metadata, NameOfTerm(rows))) is { } term ? rows + ByTerm + term + grain.Key : null;
-
     /// <summary>Enumerates the listings in a range, each as its term and its grain's key.</summary>
     public IEnumerable<string> Scan(string from, string? to, bool isDescending) =>
         state.Keys(prefix + ByTerm, from, to, isDescending);
@@ -50,24 +47,35 @@ internal class IndexRows(ServiceState state, string grain, string prefix)
     public bool IsUnindexed(string key) => state.Contains(RowOf(key, Failed));
 
     /// <summary>Returns the term of a grain, or <see cref="Failed"/>; null if the grain is not listed.</summary>
-    public string? FindTerm(string key) => ReadTerm(MetadataOf(key).Find(_nameOfTerm));
+    public string? FindTerm(string key) => FindListing(key).Term;
 
     /// <param name="term">A term, or <see cref="Failed"/>; null to remove the grain.</param>
     /// <returns>True if this has repaired the last unindexed grain.</returns>
-    public bool Set(string key, string? term)
+    public bool Set(string key, string? term, GrainFormat format)
     {
         CallBudget.Current?.Charge(GrainPrices.StepsPerLookup + key.Length);
-        var old = FindTerm(key);
+        var (old, isConstant) = FindListing(key);
         if (old == term)
             return false;
 
         CallBudget.Current?.Charge(GrainPrices.StepsPerIndexChange);
-        if (old is not null)
+        if (isConstant)
+            state.DeleteConstant(RowOf(key, old!), MessagePackCode.True);
+        else if (old is not null)
             state.DeleteExisting(RowOf(key, old), "a grain is listed under its stored term");
 
-        if (term is not null) // the metadata has shown that the grain has no other listing
+        // The metadata has shown that the grain has no other listing.
+        if (term is not null && format.JoinsRows)
+            state.InsertConstant(RowOf(key, term), MessagePackCode.True);
+        else if (term is not null)
             state.InsertBytes(RowOf(key, term), [MessagePackCode.True]);
-        MetadataOf(key).Set(_nameOfTerm, term is null ? null : Formats.Text.Encode(term));
+        MetadataOf(key)
+            .Set(
+                _nameOfTerm,
+                term is null ? null
+                    : format.JoinsRows ? Formats.Texts.Encode([term])
+                    : Formats.Text.Encode(term)
+            );
 
         if ((old is Failed || term is Failed) && Status is var status)
             Save(status with { Unindexed = status.Unindexed + (term is Failed ? 1 : -1) });
@@ -77,8 +85,13 @@ internal class IndexRows(ServiceState state, string grain, string prefix)
     public KeyPage ListUnindexed(GrainFormat format, string? after, int limit) =>
         KeyPages.List(state, format, prefix + Unindexed, after, limit);
 
-    private static string? ReadTerm(ReadOnlyMemory<byte>? stored) =>
-        stored is { } bytes ? Formats.Text.Decode(bytes) : null;
+    private (string? Term, bool IsConstant) FindListing(string key) =>
+        MetadataOf(key).Find(_nameOfTerm) switch
+        {
+            null => default,
+            { Span: [MessagePackCode.MinFixArray + 1, ..] } array => (Formats.Text.Decode(array[1..]), true),
+            { } text => (Formats.Text.Decode(text), false),
+        };
 
     private GrainMetadata MetadataOf(string key) => new(state, new(grain, key));
 

@@ -20,6 +20,17 @@ internal sealed record IndexDrop(string Grain, string Key, string Name, long Due
     public override string Describe() => "removal of the index";
 }
 
+/// <summary>The scan that moves the metadata of older or imported grains into <see cref="JoinedRow"/>s.</summary>
+internal sealed record MetadataJoin(string Grain, string Key, string Name, long Due) : GrainScan(Grain, Key, Name, Due)
+{
+    public const string Kind = "join";
+
+    /// <summary>The key of the row that exists once these scans have begun.</summary>
+    public const string BegunKey = "~joined";
+
+    public override string Describe() => "conversion of the";
+}
+
 /// <summary>The scan that computes the owners of the grains that predate their getter. Its prefix has the <see cref="OwnersGetter.Id"/>. Scans with another prefix fill an <see cref="OwnerIndex"/>.</summary>
 /// <remarks>Unlike the fill of an index, it goes on while the state is full, because no owner could read otherwise.</remarks>
 internal sealed record OwnerFill(string Grain, string Key, string Name, long Due) : GrainScan(Grain, Key, Name, Due)

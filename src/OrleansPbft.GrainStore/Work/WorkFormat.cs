@@ -45,6 +45,7 @@ internal static class WorkFormat
             OutboxCallback => "callback",
             IndexFill => IndexFill.Kind,
             IndexDrop => IndexDrop.Kind,
+            MetadataJoin => MetadataJoin.Kind,
             OwnerFill => OwnerFill.Kind,
             MigrationScan => MigrationScan.Kind,
         };
@@ -120,6 +121,7 @@ internal static class WorkFormat
         {
             IndexFill.Kind => new IndexFill(h.Grain, h.Key, h.Name, h.Due),
             IndexDrop.Kind => new IndexDrop(h.Grain, h.Key, h.Name, h.Due),
+            MetadataJoin.Kind => new MetadataJoin(h.Grain, h.Key, h.Name, h.Due),
             OwnerFill.Kind => new OwnerFill(h.Grain, h.Key, h.Name, h.Due),
             MigrationScan.Kind => new MigrationScan(h.Grain, h.Key, h.Name, h.Due)
             {

@@ -63,9 +63,6 @@ internal abstract class CallFeature
     /// <summary>Returns the result of one of the feature's built-in calls; null for other calls.</summary>
     public virtual byte[]? TryAnswer(BuiltInCall call) => null;
 
-    /// <summary>Predicts the rows for calls of some grains. It runs on any thread, and has no state.</summary>
-    public virtual IEnumerable<PredictedRow> Predict(RowPredictor rows, GrainClass grain, GrainPath[] paths) => [];
-
     /// <summary>See <see cref="MigrationSource.FindRetired"/>.</summary>
     public virtual SchemaLine? FindRetired(RunningCall call, GrainClass grain, Type owner, string key) => null;
 }

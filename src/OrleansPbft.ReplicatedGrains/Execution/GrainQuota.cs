@@ -7,7 +7,8 @@ internal readonly struct GrainQuota(RunningCall call)
     private readonly Savepoint _start = call.State.Save();
 
     /// <summary>True if the state is not full, or if the writes so far are a deletion.</summary>
-    public bool IsExempt => !call.Ordered!.Context.IsStateFull || IsDeletion(call.State.ChangesSince(_start));
+    public bool IsExempt =>
+        !call.Ordered!.Context.IsStateFull || IsDeletion(call.State.ChangesSince(_start), call.Format);
 
     /// <exception cref="OperationRejectedException">The state is full, and has grown.</exception>
     public void Require()
@@ -18,16 +19,19 @@ internal readonly struct GrainQuota(RunningCall call)
 
     /// <summary>True if a call frees space, apart from the rows that record it.</summary>
     /// <remarks>A call that only keeps the size does not count, because repeating it would grow a full state without end.</remarks>
-    public static bool IsDeletion(RowChange[] changes)
+    public static bool IsDeletion(RowChange[] changes, GrainFormat format)
     {
         var growth = 0L;
         var erases = ServiceState.DeletedPrefixesIn(changes).Any();
         foreach (var (before, after) in changes)
         {
-            var rule = GrainRows.KindOf(Encoding.UTF8.GetString(after.KeySpan))?.Quota ?? InQuota.Counted;
+            var kind = GrainRows.KindOf(Encoding.UTF8.GetString(after.KeySpan));
+            if (kind?.Prefix == EventLog.MarkerPrefix && format.JoinsRows)
+                continue; // a deletion moves the marker there from the metadata
+            var rule = kind?.Quota ?? InQuota.Counted;
             erases |= rule == InQuota.Deletion;
             if (rule == InQuota.Counted && after.KeySpan is not [OrderedStore.HiddenMark, ..])
-                growth += after.Size - before.Size;
+                growth += JoinedRow.Separate(after)[0].Size - JoinedRow.Separate(before)[0].Size;
         }
 
         return growth < 0 || (growth == 0 && erases);

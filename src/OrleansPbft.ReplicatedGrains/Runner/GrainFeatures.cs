@@ -24,6 +24,7 @@ internal static class GrainFeatures
             new SchemaFeature(),
             new OwnerFeature(),
             new HistoryFeature(),
+            new MetadataFeature(),
             new RemovedTypeFeature(),
             new WorkFeature(),
         ];

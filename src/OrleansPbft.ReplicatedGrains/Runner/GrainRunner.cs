@@ -263,7 +263,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         var tried = Encode(call, result);
         if (
             tried.Outcome.Length > options.MaxOutcomeBytes
-            && (call.WasAccepted || GrainQuota.IsDeletion(tried.Changes))
+            && (call.WasAccepted || GrainQuota.IsDeletion(tried.Changes, call.Format))
         )
         {
             foreach (var feature in Features)

@@ -72,10 +72,9 @@ internal sealed class KeyValueStore : IStateMachine, ICountedService, ILedgerAcc
 
     void ICountedService.BeginRequest() => _store.BytesVisited = _store.RowsScanned = 0;
 
-    IEnumerable<IEnumerable<byte[]>> IPrefetchedService.PredictKeys(
-        IEnumerable<(ClientId Client, ReadOnlyMemory<byte> Bytes)> operations,
-        RowCache cache
-    ) => [operations.Select(static operation => PredictKey(operation.Bytes.Span))];
+    IEnumerable<byte[]> IPrefetchedService.PredictKeys(
+        IEnumerable<(ClientId Client, ReadOnlyMemory<byte> Bytes)> operations
+    ) => operations.Select(static operation => PredictKey(operation.Bytes.Span));
 
     private static byte[] PredictKey(ReadOnlySpan<byte> operation)
     {

@@ -41,11 +41,11 @@ public sealed class CallCostTests
     [InlineData(Features.CallIds, 2.2, 3.1, 0.05, 290, 15_800)]
     [InlineData(Features.Users, 2.4, 2.1, 0.05, 210, 14_600)]
     [InlineData(Features.SecondClient, 1.2, 2.1, 0.02, 210, 11_600)]
-    [InlineData(Features.Events, 2.3, 3.2, 0.02, 420, 17_100)]
-    [InlineData(Features.History, 2.2, 4.1, 0.02, 400, 18_000)]
-    [InlineData(Features.Index, 3.1, 5.1, 0.03, 300, 14_900)]
+    [InlineData(Features.Events, 1.3, 2.2, 0.02, 420, 17_100)]
+    [InlineData(Features.History, 1.2, 3.1, 0.02, 400, 18_000)]
+    [InlineData(Features.Index, 1.2, 4.1, 0.03, 300, 14_900)]
     [InlineData(Features.Projection, 1.3, 2.1, 0.02, 320, 18_500)]
-    [InlineData(Features.All, 6.7, 8.3, 0.1, 960, 42_800)]
+    [InlineData(Features.All, 3.7, 6.3, 0.1, 960, 42_800)]
     public void A_payment_with_features_stays_within_its_budgets(
         Features features,
         double rowsRead,
@@ -111,11 +111,11 @@ public sealed class CallCostTests
 
     /// <summary>The benchmarks' transfer: two grains with histories and an index, an event, and a call id.</summary>
     /// <remarks>
-    /// Each grain writes its record, its metadata, an entry, and an old and a new listing. It looks up all but the entry
-    /// and the new listing. The event and the id take a row each.
+    /// Each grain writes its record with its metadata, an entry, and an old and a new listing. It looks up only its record.
+    /// The id takes a row too.
     /// </remarks>
     [Fact]
-    public void A_transfer_writes_12_rows_and_looks_up_8()
+    public void A_transfer_writes_9_rows_and_looks_up_3()
     {
         const int Transfers = 128;
         var replica = new CostedReplica(hasLedger: true, typeof(CostedWallet));
@@ -128,8 +128,8 @@ public sealed class CallCostTests
         var cost = replica.Measure(Transfers, () => replica.Write(transfers));
 
         TestContext.Current.TestOutputHelper!.WriteLine($"{cost}");
-        Assert.InRange(cost.RowsWritten, 12, 12.3);
-        Assert.InRange(cost.RowsRead, 8, 8.3);
+        Assert.InRange(cost.RowsWritten, 9, 9.3);
+        Assert.InRange(cost.RowsRead, 3, 3.3);
         Assert.InRange(cost.AllocatedBytes, 0, Headroom * 38_200);
 
         static ReadOnlyMemory<byte>[] Prepare(int round) =>

@@ -71,8 +71,7 @@ public sealed class StorageTests : IDisposable
         for (var length = 0; length < operation.Length; length++)
             Assert.Empty(Predict(operation.AsMemory(0, length)));
 
-        IEnumerable<byte[]> Predict(ReadOnlyMemory<byte> bytes) =>
-            service.PredictKeys([(default, bytes)], _state.Caches[0]).SelectMany(static keys => keys);
+        IEnumerable<byte[]> Predict(ReadOnlyMemory<byte> bytes) => service.PredictKeys([(default, bytes)]);
     }
 
     [Theory]
@@ -99,12 +98,9 @@ public sealed class StorageTests : IDisposable
             (new(2), Call("c", "Clear").Encode()),
         ];
 
-        var rounds = ((IPrefetchedService)_state.Services[0]).PredictKeys(operations, _state.Caches[0]);
+        var keys = ((IPrefetchedService)_state.Services[0]).PredictKeys(operations);
 
-        Assert.Equal(
-            ["QuotaGrain/a", "QuotaGrain/c"],
-            rounds.SelectMany(static keys => keys).Select(Encoding.UTF8.GetString)
-        );
+        Assert.Equal(["QuotaGrain/a", "QuotaGrain/c"], keys.Select(Encoding.UTF8.GetString));
     }
 
     [Fact]

@@ -52,6 +52,7 @@ public sealed class FrozenHarbourTests : IDisposable
         // Only an import writes the silos' keys, and no recorded cluster began with one. No release has the others.
         Assert.Equal(
             [
+                MetadataJoin.BegunKey,
                 GrainRows.SealingKeys,
                 SiloKeys.RowKey,
                 OwnerIndex.Prefix,

@@ -63,12 +63,11 @@ internal sealed class CostedReplica
     public void Prefetch(ReadOnlyMemory<byte>[] operations)
     {
         var service = (IPrefetchedService)_state.Services[0];
-        var rounds = service.PredictKeys(operations.Select(static bytes => (Caller, bytes)), _state.Caches[0]);
+        var predicted = service.PredictKeys(operations.Select(static bytes => (Caller, bytes)));
         var expiring = service.PredictExpiring(Now, operations.Length, keys =>
             _state.Checkpoint.Rows.Scan(_state.Caches[0].Table, keys)
         );
-        foreach (var keys in rounds.Append(expiring))
-            _state.Caches[0].LoadAll([.. keys], _state.Checkpoint, _state.Checkpoint.Rows);
+        _state.Caches[0].LoadAll([.. predicted, .. expiring], _state.Checkpoint, _state.Checkpoint.Rows);
     }
 
     public CallCounts Measure(int calls, Action run)

@@ -63,8 +63,6 @@ internal sealed class GrainTarget : ITarget
 
     private readonly GrainClasses _classes = new([typeof(Sink)], new ServiceCollection().BuildServiceProvider());
 
-    private readonly RowCache _cache = new(StateSnapshot.Empty([""], new MemoryStateStorage()), table: 0, maxBytes: 0);
-
     /// <summary>
     /// The exported schema of <see cref="Sink"/>, with its event. Each replica begins with it, because the first call
     /// and the first event of a class record the schema, at a cost that does not depend on the input.
@@ -128,8 +126,8 @@ internal sealed class GrainTarget : ITarget
     {
         _ = GrainCall.NameIn(call);
         _ = ((IPrefetchedService)new ReplicatedGrainService(_classes) { Options = new() { Cluster = new(4) } })
-            .PredictKeys([(TestReplica.Authority, call)], _cache)
-            .Sum(static keys => keys.Count());
+            .PredictKeys([(TestReplica.Authority, call)])
+            .Count();
         return IsDone(0) | IsDone(sequence);
 
         bool IsDone(int at)

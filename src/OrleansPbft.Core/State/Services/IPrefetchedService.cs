@@ -4,15 +4,11 @@ namespace OrleansPbft.Core;
 internal interface IPrefetchedService
 {
     /// <summary>Predicts the keys that some operations will read.</summary>
-    /// <returns>Rounds of keys. Each round is loaded into the cache before the next is asked for.</returns>
     /// <remarks>
     /// The method runs on any thread, so it must not use the table of the service. An operation may be malformed, and the
     /// method must not throw. A wrong key only wastes a look-up.
     /// </remarks>
-    IEnumerable<IEnumerable<byte[]>> PredictKeys(
-        IEnumerable<(ClientId Client, ReadOnlyMemory<byte> Bytes)> operations,
-        RowCache cache
-    );
+    IEnumerable<byte[]> PredictKeys(IEnumerable<(ClientId Client, ReadOnlyMemory<byte> Bytes)> operations);
 
     /// <summary>Predicts the keys that the end of a batch will read, with the same rules as <see cref="PredictKeys"/>.</summary>
     /// <param name="operations">How many operations the batch has for this service.</param>

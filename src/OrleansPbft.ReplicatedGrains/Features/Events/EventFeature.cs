@@ -56,7 +56,11 @@ internal sealed class EventFeature : CheckedFeature
             Position = transaction.Ordered.NextPosition(),
             Time = transaction.Timestamp.Microseconds,
         };
-        new EventLog(transaction.State, log).Append(@event, transaction.Ordered.Topics);
+        new EventLog(transaction.State, log).Append(
+            @event,
+            transaction.Ordered.Topics,
+            usesMetadata: transaction.Format.JoinsRows
+        );
         return @event.Position;
     }
 
@@ -134,12 +138,6 @@ internal sealed class EventFeature : CheckedFeature
             tenures
         );
     }
-
-    public override IEnumerable<PredictedRow> Predict(RowPredictor rows, GrainClass grain, GrainPath[] paths) =>
-        rows.Follow(new(EventLog.HeaderPrefix + grain.Name, header => EventLog.MarkersOf(grain.Name, header)))
-            is { } markers
-            ? paths.Select(path => new PredictedRow(markers + path.Key))
-            : [];
 
     public override void FindLosses(StoredStateCheck check)
     {

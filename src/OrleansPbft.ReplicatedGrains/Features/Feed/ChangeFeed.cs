@@ -121,7 +121,8 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes, Grain
 
     private RowChange[] FedChangesSince(Savepoint savepoint, bool withHistory) =>
         Array.FindAll(state.ChangesSince(savepoint), change =>
-            IsBelow(classes.FedPrefixes, change) || (withHistory && IsBelow(classes.FedHistoryPrefixes(format), change))
+            (IsBelow(classes.FedPrefixes, change) && !JoinedRow.KeepsRecord(change))
+            || (withHistory && IsBelow(classes.FedHistoryPrefixes(format), change))
         );
 
     private static bool IsBelow(byte[][] prefixes, RowChange change)

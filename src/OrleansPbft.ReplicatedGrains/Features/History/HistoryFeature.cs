@@ -138,9 +138,6 @@ internal sealed class HistoryFeature : CheckedFeature
         return retired.Count == 0 ? page : page with { Retired = retired };
     }
 
-    public override IEnumerable<PredictedRow> Predict(RowPredictor rows, GrainClass grain, GrainPath[] paths) =>
-        grain.History is null ? [] : paths.Select(static path => new PredictedRow(GrainMetadata.KeyOf(path)));
-
     /// <summary>Reads the events of all entries, because a history keeps them long after their log has dropped them.</summary>
     public override void FindLosses(StoredStateCheck check)
     {

@@ -40,9 +40,6 @@ internal sealed class IndexCatalog(IEnumerable<GrainIndex> declared)
             ? (new(state, index, found.Rows), found.Definition != index.Definition)
             : null;
 
-    /// <summary>The prefix that an index had when it was last opened; null for none. No result may depend on this.</summary>
-    public string? PredictPrefix(GrainIndex index) => _last.Prefixes.GetValueOrDefault(index);
-
     /// <summary>Opens the index of a fill; null if an upgrade has removed or changed that index.</summary>
     public IndexStore? Open(ServiceState state, IndexFill fill) =>
         Read(state).Prefixes.FirstOrDefault(entry => entry.Value == fill.Prefix).Key is { } index
@@ -100,7 +97,10 @@ internal sealed class IndexCatalog(IEnumerable<GrainIndex> declared)
     {
         state.DeletePrefix(index.Rows);
         var (grain, name) = GrainIndex.NamesIn(index.Definition);
-        if (state.Keys(GrainMetadata.KeyOf(new(grain, "")), isDescending: true).FirstOrDefault() is not { } last)
+        var ends = GrainMetadata
+            .PrefixesOf(grain, GrainFormat.Of(operation.Context))
+            .SelectMany(rows => state.Keys(rows, isDescending: true).Take(1));
+        if (ends.Max(ServiceState.KeyOrder) is not { } last)
             return;
         var now = operation.Context.Timestamp.Microseconds;
         new WorkStore(state).Add(new IndexDrop(grain, Key: "", name, now) { Prefix = index.Rows, Last = last });

@@ -40,7 +40,7 @@ internal sealed class IndexFeature : CheckedFeature
             }
 
             if (
-                store?.Set(grain.Path.Key, term) == true
+                store?.Set(grain.Path.Key, term, transaction.Format) == true
                 && transaction is { Format.WakesOnRepair: true, Call.Ordered: { } ordered }
             )
                 ordered.Effects |= new HeldWork(transaction.State).Wake();
@@ -50,7 +50,7 @@ internal sealed class IndexFeature : CheckedFeature
     public override void OnMigrationFailed(GrainTransaction transaction, GrainClass grain, string key)
     {
         foreach (var index in grain.Indexes)
-            transaction.Classes.Indexes.Open(transaction.State, index)!.Set(key, IndexRows.Failed);
+            transaction.Classes.Indexes.Open(transaction.State, index)!.Set(key, IndexRows.Failed, transaction.Format);
     }
 
     public override byte[]? TryAnswer(BuiltInCall call) =>
@@ -64,11 +64,6 @@ internal sealed class IndexFeature : CheckedFeature
             ),
             _ => null,
         };
-
-    public override IEnumerable<PredictedRow> Predict(RowPredictor rows, GrainClass grain, GrainPath[] paths) =>
-        from prefix in grain.Indexes.Select(rows.Classes.Indexes.PredictPrefix).OfType<string>()
-        from path in paths
-        select IndexStore.Predict(prefix, path);
 
     public override void FindLosses(StoredStateCheck check)
     {

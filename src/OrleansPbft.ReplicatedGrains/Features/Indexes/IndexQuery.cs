@@ -29,7 +29,7 @@ internal sealed class IndexQuery(GrainTransaction transaction, GrainClass grain,
         {
             // A grain is saved only when its call ends, so the running grains are listed for this query alone.
             foreach (var running in transaction.UnsavedGrains.Where(unsaved => unsaved.Class == grain))
-                store?.Set(running.Path.Key, CurrentTermOf(running, index, listsNulls));
+                store?.Set(running.Path.Key, CurrentTermOf(running, index, listsNulls), transaction.Format);
             if (unindexed > 0 && (unindexed = store!.Status.Unindexed) > 0 && !allowsIncomplete)
                 throw RefuseIncomplete(index, unindexed);
 

@@ -24,7 +24,7 @@ internal static class IndexScans
         var probe = new GetterProbe(transaction);
         var isMigrating = new MigrationStore(state, store.Index.Grain).IsMigrating;
         List<(string Key, string? Term)> terms = [];
-        var next = fill.VisitSlice(call, $"{fill.Grain}/", key =>
+        var next = fill.VisitSlice(call, [$"{fill.Grain}/"], key =>
         {
             var term = store.FindTerm(key)
                 ?? (fill.Postponements >= GrainScan.MaxPostponements ? IndexRows.Failed : null);
@@ -43,7 +43,7 @@ internal static class IndexScans
         if (probe.Failure is var (failed, reason))
             call.Runner.Observer?.OnFailed($"The getter of the index {fill.Grain}/{failed}.{fill.Name}", reason);
         foreach (var (key, term) in terms)
-            store.Set(key, term);
+            store.Set(key, term, call.Format);
 
         var status = store.Status;
         store.Save(
@@ -61,7 +61,7 @@ internal static class IndexScans
 
     public static void Run(IndexDrop drop, RunningCall call)
     {
-        var next = drop.VisitSlice(call, GrainMetadata.KeyOf(new(drop.Grain, "")), key =>
+        var next = drop.VisitSlice(call, GrainMetadata.PrefixesOf(drop.Grain, call.Format), key =>
         {
             new GrainMetadata(call.State, new(drop.Grain, key)).Set(IndexRows.NameOfTerm(drop.Prefix), null);
             return (key.Length, Steps: 0);

@@ -17,10 +17,6 @@ internal sealed class IndexStore(ServiceState state, GrainIndex index, string pr
             unindexed: 0
         );
 
-    /// <summary>Predicts a grain's metadata, and the listing that it names.</summary>
-    public static PredictedRow Predict(string rows, GrainPath grain) =>
-        new(GrainMetadata.KeyOf(grain), metadata => FindListing(rows, grain, metadata));
-
     /// <summary>Enumerates the listed grains in a range of terms, each with its row's key for a cursor.</summary>
     public IEnumerable<(string Key, string Row)> Scan(KeyBounds bounds) =>
         Scan(bounds.From, bounds.To, bounds.IsDescending).Select(row => (KeyIn(row), row));

@@ -32,7 +32,7 @@ internal static class OwnerIndexScan
         )
             return;
         var now = call.Ordered!.Context;
-        var next = fill.VisitSlice(call, store.PrefixOf(fill.Name, grain), row =>
+        var next = fill.VisitSlice(call, [store.PrefixOf(fill.Name, grain)], row =>
             (
                 fill.Name == OwnerRows.Prefix
                     ? OwnerStore

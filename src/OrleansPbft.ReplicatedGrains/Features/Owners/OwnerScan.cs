@@ -62,7 +62,7 @@ internal static class OwnerScan
 
         transaction.UseSchema(grain); // holds the scan while the class would misread its data
         var (probe, steps) = (new GetterProbe(transaction), call.Steps);
-        var next = fill.VisitSlice(call, $"{fill.Grain}/", key =>
+        var next = fill.VisitSlice(call, [$"{fill.Grain}/"], key =>
         {
             if (fill.Postponements >= GrainScan.MaxPostponements)
                 return default;

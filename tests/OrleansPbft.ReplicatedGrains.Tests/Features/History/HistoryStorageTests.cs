@@ -14,11 +14,11 @@ public sealed class HistoryStorageTests
     }
 
     [Fact]
-    public void An_entry_takes_two_rows_and_no_steps_and_a_class_without_a_history_writes_nothing()
+    public void An_entry_takes_one_row_and_no_steps_and_a_class_without_a_history_writes_nothing()
     {
         var (plain, kept) = (Measure(typeof(PlainGauge)), Measure(typeof(KeptGauge)));
 
-        Assert.Equal((1, 3), (plain.Rows, kept.Rows));
+        Assert.Equal((1, 2), (plain.Rows, kept.Rows));
         Assert.Equal((plain.Steps, plain.Scanned), (kept.Steps, kept.Scanned));
 
         static (int Rows, int Steps, long Scanned) Measure(Type grain)

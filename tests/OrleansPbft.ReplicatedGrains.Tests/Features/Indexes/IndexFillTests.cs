@@ -299,7 +299,8 @@ public sealed class IndexFillTests
 
         Assert.Equal(0, CountWrites("ann"));
         before = service.State.RowsScanned;
-        Assert.Equal(1 + 3, CountWrites("bob"));
+        Assert.Equal(1 + 3, CountWrites("bob")); // the import has left the metadata in its own row
+        Assert.Equal(1 + 2, CountWrites("cy"));
         Assert.Equal(before, service.State.RowsScanned);
 
         int CountWrites(string owner)

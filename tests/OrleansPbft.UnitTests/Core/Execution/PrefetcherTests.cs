@@ -143,10 +143,8 @@ public sealed class PrefetcherTests
     /// <summary>Changes the row whose key is the whole operation, and predicts nothing.</summary>
     private sealed class KeyWriter() : FakeEndorsedService("KeyWriter/1"), IPrefetchedService
     {
-        public IEnumerable<IEnumerable<byte[]>> PredictKeys(
-            IEnumerable<(ClientId Client, ReadOnlyMemory<byte> Bytes)> operations,
-            RowCache cache
-        ) => [];
+        public IEnumerable<byte[]> PredictKeys(IEnumerable<(ClientId Client, ReadOnlyMemory<byte> Bytes)> operations) =>
+            [];
 
         protected override byte[] Run(StateTable table, ReadOnlySpan<byte> operation, in OperationContext context)
         {
