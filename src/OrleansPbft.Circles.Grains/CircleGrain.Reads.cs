@@ -38,7 +38,7 @@ internal sealed partial class CircleGrain
     {
         var bodies = from >= State.LogStart && from < State.Head.LogEnd ? log.Range(from, State.Head.LogEnd) : [];
         var page = PageOf(bodies.Select(static part => (Bytes)part.Value), static body => body.Length + 8);
-        return Half(new LogPage(State.Terms.Digest, page).Encode(), half);
+        return Half(new LogPage(State.Charter.Digest, page).Encode(), half);
     }
 
     public Task<byte[]> ReadRows(string after, int half)
@@ -47,7 +47,7 @@ internal sealed partial class CircleGrain
             .Where(row => row.Key != after)
             .Select(static row => new Cell(row.Key, false, row.Value));
         return Half(
-            new RowPage(State.Terms.Digest, State.Applied, PageOf(cells, static cell => cell.Size)).Encode(),
+            new RowPage(State.Charter.Digest, State.Applied, PageOf(cells, static cell => cell.Size)).Encode(),
             half
         );
     }

@@ -39,13 +39,13 @@ internal sealed partial class CircleGrain(
     private GrainTransaction Runtime => Activation.Transaction;
 
     /// <summary>A renewal fills the other dictionary, so that the rows change all at once.</summary>
-    private IReplicatedDictionary<string, byte[]> Rows => int.IsOddInteger(State.Terms.Version) ? odd : even;
+    private IReplicatedDictionary<string, byte[]> Rows => int.IsOddInteger(State.Charter.Version) ? odd : even;
 
-    private IReplicatedDictionary<string, byte[]> NextRows => int.IsOddInteger(State.Terms.Version) ? even : odd;
+    private IReplicatedDictionary<string, byte[]> NextRows => int.IsOddInteger(State.Charter.Version) ? even : odd;
 
-    public Task Found(byte[] terms)
+    public Task Found(byte[] header)
     {
-        var first = Decode<Terms>(terms);
+        var first = Decode<CharterHeader>(header);
         if (first.FindProblem() is { } problem)
             throw Refuse(problem);
         if (first.Version != 1 || first.FoundedId != Key)
@@ -60,9 +60,9 @@ internal sealed partial class CircleGrain(
         var body = Decode<Submission>(signed.Body);
         if (ids.TryGetValue(body.IdOf(signed.Key), out var number))
             return Answer(AdmissionStatus.Admitted);
-        if (signed.Charter != State.Terms.Digest)
+        if (signed.Charter != State.Charter.Digest)
             return Answer(AdmissionStatus.OtherCharter);
-        var name = Authenticate<Submission>(signed, State.Terms).Name;
+        var name = Authenticate<Submission>(signed, State.Charter).Name;
         if (body.After < State.First - 1 || body.After > State.Last)
             return Answer(AdmissionStatus.Stale);
         if (State.Next is not null || State.ConductOf(name).Waiting >= CircleLimits.MaxWaitingPerKey)
@@ -124,19 +124,19 @@ internal sealed partial class CircleGrain(
         return Reply(after);
     }
 
-    /// <remarks>Approving the current terms withdraws an approval.</remarks>
-    public Task<byte[]> Approve(byte[] terms, long after)
+    /// <remarks>Approving the current charter withdraws an approval.</remarks>
+    public Task<byte[]> Approve(byte[] header, long after)
     {
-        var signed = Decode<Signed>(terms);
-        var (next, current) = (Decode<Terms>(signed.Body), State.Terms);
+        var signed = Decode<Signed>(header);
+        var (next, current) = (Decode<CharterHeader>(signed.Body), State.Charter);
         if (signed.Charter != current.Digest)
             return Reply(after);
         var isWithdrawal = next.Digest == current.Digest;
         if (!isWithdrawal && (next.Previous != current.Digest || next.Version != current.Version + 1))
-            throw Refuse("These terms do not renew the circle's.");
+            throw Refuse("This charter does not renew the circle's.");
         if (next.FindProblem() is { } problem)
             throw Refuse(problem);
-        if (!Authenticate<Terms>(signed, current.IsParty(signed.Key) ? current : next).IsParty)
+        if (!Authenticate<CharterHeader>(signed, current.IsParty(signed.Key) ? current : next).IsParty)
             throw Refuse("A guest cannot approve a charter.");
 
         var others = State.Approvals.Where(other => other.Key != signed.Key);
@@ -174,9 +174,9 @@ internal sealed partial class CircleGrain(
             .GetStream<Disclosure>(Disclosure.Stream, Key)
             .OnNextAsync(disclosures[(int)index]);
 
-    private static bool IsApproved(QueueState state, Terms? next) =>
+    private static bool IsApproved(QueueState state, CharterHeader? next) =>
         next is not null
-        && state.CountApprovals(next.Digest) >= state.Terms.Needed
+        && state.CountApprovals(next.Digest) >= state.Charter.Needed
         && next.Parties.All(party => state.ApprovalOf(party.Key) == next.Digest);
 
     private static OperationRejectedException Refuse(string reason) => new(reason);
@@ -197,9 +197,9 @@ internal sealed partial class CircleGrain(
         }
     }
 
-    private Signatory Authenticate<T>(Signed signed, Terms terms)
+    private Signatory Authenticate<T>(Signed signed, CharterHeader header)
     {
-        var signer = terms.Find(signed.Key) ?? throw Refuse("The circle's charter does not have this key.");
+        var signer = header.Find(signed.Key) ?? throw Refuse("The circle's charter does not have this key.");
         GrainMeter.Charge(GrainPrices.StepsPerToken);
         return signed.IsValid<T>(Caller) ? signer : throw Refuse("The signature is wrong, or is for another client.");
     }
@@ -298,7 +298,7 @@ internal sealed partial class CircleGrain(
         if (State.Next is { } next)
         {
             Rows.Clear();
-            State = State with { Terms = next };
+            State = State with { Charter = next };
             EndRenewal(keepsApprovals: false);
         }
         else
@@ -339,7 +339,7 @@ internal sealed partial class CircleGrain(
             Next = null,
             Approvals = keepsApprovals ? State.Approvals : [],
             Approved = keepsApprovals ? State.Approved : null,
-            Conduct = [.. State.Terms.Signatories.Select(one => State.ConductOf(one.Name))],
+            Conduct = [.. State.Charter.Signatories.Select(one => State.ConductOf(one.Name))],
         };
 
     private void Close(Slot slot, Head head)

@@ -17,7 +17,7 @@ public interface ICircle : IReplicatedGrain, IGrainWithStringKey
 
     /// <summary>Creates the circle, unless it exists.</summary>
     [EditorBrowsable(EditorBrowsableState.Never)]
-    Task Found(byte[] terms);
+    Task Found(byte[] header);
 
     /// <summary>Queues sealed calls.</summary>
     [EditorBrowsable(EditorBrowsableState.Never)]
@@ -37,7 +37,7 @@ public interface ICircle : IReplicatedGrain, IGrainWithStringKey
 
     /// <summary>Records which charter a party wants next.</summary>
     [EditorBrowsable(EditorBrowsableState.Never)]
-    Task<byte[]> Approve(byte[] terms, long after);
+    Task<byte[]> Approve(byte[] header, long after);
 
     /// <summary>Sends a disclosure to its subscribers.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), OneWay, GrainsOnly(typeof(ICircle))]

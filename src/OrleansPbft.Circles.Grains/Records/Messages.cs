@@ -3,7 +3,7 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Circles;
 
 /// <summary>A participant's message. The signature also names the client that carries it, so no other client can replay it.</summary>
-/// <param name="Charter">The digest of the terms under which it is sent.</param>
+/// <param name="Charter">The fingerprint of the charter under which it is sent.</param>
 internal sealed record Signed(PublicKey Key, Digest Charter, Bytes Body, Bytes Signature) : IArrayRecord<Signed>
 {
     private static readonly SignatureVerifier Verifier = new(new(capacity: 1024), maxKeys: 256);

@@ -37,7 +37,7 @@ internal sealed record Head(long Number, Digest Digest, long Failures, Bytes Sum
 
 /// <summary>What the cluster has stamped on a submission or a renewal.</summary>
 /// <param name="Submitter">The participant's name; empty for a renewal.</param>
-/// <param name="Content">The digest of the <see cref="Signed"/> submission, or of the new terms.</param>
+/// <param name="Content">The digest of the <see cref="Signed"/> submission, or of the new charter.</param>
 /// <param name="Time">The agreed time of the submission, in microseconds.</param>
 internal sealed record Entry(long Number, string Submitter, ClientId Carrier, Digest Content, long Time, long Seed)
     : IArrayRecord<Entry>
@@ -123,7 +123,7 @@ internal sealed record Conduct(
         );
 }
 
-/// <summary>A key of an old or a new party wants the terms with this digest next.</summary>
+/// <summary>A key of an old or a new party wants the charter with this fingerprint next.</summary>
 internal sealed record Approval(PublicKey Key, Digest Next) : IArrayRecord<Approval>
 {
     public static Approval Map(ref RecordCodec c, Approval? r) =>
@@ -146,7 +146,7 @@ internal sealed record Agreed(Digest Outcome, long Time, Digest Expected, int Pa
 }
 
 /// <summary>All that the cluster stores of a circle outside of its collections.</summary>
-internal sealed record QueueState(Terms Terms, Head Head) : IArrayRecord<QueueState>
+internal sealed record QueueState(CharterHeader Charter, Head Head) : IArrayRecord<QueueState>
 {
     /// <summary>Counts all writes, so that of two answers the newer is known.</summary>
     public long Version { get; init; }
@@ -173,24 +173,24 @@ internal sealed record QueueState(Terms Terms, Head Head) : IArrayRecord<QueueSt
 
     public Agreed? Agreed { get; init; }
 
-    /// <summary>The new terms, while a renewal is the only waiting entry.</summary>
-    public Terms? Next { get; init; }
+    /// <summary>The new charter, while a renewal is the only waiting entry.</summary>
+    public CharterHeader? Next { get; init; }
 
     public Approval[] Approvals { get; init; } = [];
 
-    /// <summary>The terms that have all the approvals that they need.</summary>
-    public Terms? Approved { get; init; }
+    /// <summary>The charter that has all the approvals that it needs.</summary>
+    public CharterHeader? Approved { get; init; }
 
     public Conduct[] Conduct { get; init; } = [];
 
-    /// <summary>The terms whose parties vote.</summary>
-    public Terms Voters => Next ?? Terms;
+    /// <summary>The charter whose parties vote.</summary>
+    public CharterHeader Voters => Next ?? Charter;
 
     /// <summary>True if a renewal must begin, or was withdrawn.</summary>
     public bool IsRenewalDue => Approved?.Digest != Next?.Digest;
 
     public static QueueState Map(ref RecordCodec c, QueueState? r) =>
-        new(c.Of("terms"u8, r?.Terms), c.Of("head"u8, r?.Head))
+        new(c.Of("charter"u8, r?.Charter), c.Of("head"u8, r?.Head))
         {
             Version = c.Of("version"u8, r?.Version),
             Signal = c.Of("signal"u8, r?.Signal),
@@ -211,8 +211,8 @@ internal sealed record QueueState(Terms Terms, Head Head) : IArrayRecord<QueueSt
 
     public Digest? ApprovalOf(PublicKey key) => Array.Find(Approvals, one => one.Key == key)?.Next;
 
-    /// <summary>Counts the current parties that want these terms next.</summary>
-    public int CountApprovals(Digest next) => Approvals.Count(one => one.Next == next && Terms.IsParty(one.Key));
+    /// <summary>Counts the current parties that want this charter next.</summary>
+    public int CountApprovals(Digest next) => Approvals.Count(one => one.Next == next && Charter.IsParty(one.Key));
 
     /// <summary>A renewal waits while it would drop an entry whose disclosures may be on their way.</summary>
     public bool MayRenew(Instant now) =>

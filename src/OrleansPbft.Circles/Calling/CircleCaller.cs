@@ -5,8 +5,8 @@ namespace OrleansPbft.Circles;
 /// Submissions are sent in rounds, so the calls that arrive meanwhile share the next ones, with their signatures and
 /// votes. If an entry is not agreed, its calls are sent again in halves, so that only the guilty one fails.
 /// </remarks>
-/// <param name="findSeat">Returns null for terms under which no call may be sealed.</param>
-internal sealed class CircleCaller(CircleChannel channel, Func<Terms, Seat?> findSeat, TimeProvider time)
+/// <param name="findSeat">Returns null for a charter under which no call may be sealed.</param>
+internal sealed class CircleCaller(CircleChannel channel, Func<CharterHeader, Seat?> findSeat, TimeProvider time)
 {
     /// <summary>With its padding, a submission of this size stays within <see cref="CircleLimits.MaxMessageBytes"/>.</summary>
     public const int MaxCallBytes = 168 << 10;
@@ -26,7 +26,7 @@ internal sealed class CircleCaller(CircleChannel channel, Func<Terms, Seat?> fin
     private bool _isClosed;
 
     /// <summary>Is woken when <see cref="SendAsync"/> may have work.</summary>
-    public Loop Sending { get; } = new();
+    public WorkerLoop Sending { get; } = new();
 
     /// <summary>Is raised when <see cref="CollectAsync"/> may have work although no view has arrived.</summary>
     public event Action? Admitted;
@@ -190,7 +190,7 @@ internal sealed class CircleCaller(CircleChannel channel, Func<Terms, Seat?> fin
     {
         lock (_gate)
         {
-            var seat = findSeat(state.Terms);
+            var seat = findSeat(state.Charter);
             _sending.RemoveAll(static batch => batch.Requests.All(static one => one.Task.IsCompleted));
             // The cluster would refuse it now, and its next view ends this wait.
             if (
@@ -209,7 +209,7 @@ internal sealed class CircleCaller(CircleChannel channel, Func<Terms, Seat?> fin
                     seat.Own.SealCalls(id, Array.ConvertAll(requests, static one => one.Request))
                 );
                 Array.ForEach(requests, static one => one.IsSent = true);
-                var signed = channel.Sign(seat.Keys, state.Terms, submission);
+                var signed = channel.Sign(seat.Keys, state.Charter, submission);
                 _sending.Add(new(id, seat, requests, signed) { Id = submission.IdOf(signed.Key) });
             }
 
@@ -346,8 +346,8 @@ internal sealed class CircleCaller(CircleChannel channel, Func<Terms, Seat?> fin
             ?? _lastFailure?.Message
             ?? (
                 view is null ? "The cluster has not answered, or no party has founded the circle yet."
-                : findSeat(view.State.Terms) is null
-                    ? $"The circle has the charter {view.State.Terms.Digest.ToHex()}, version {view.State.Terms.Version}. If yours is older, get that file from a party. Otherwise wait for the renewal."
+                : findSeat(view.State.Charter) is null
+                    ? $"The circle has the charter {view.State.Charter.Digest.ToHex()}, version {view.State.Charter.Version}. If yours is older, get that file from a party. Otherwise wait for the renewal."
                 : silent is [_, ..]
                     ? $"It waits for the host of {string.Join(" and ", silent)}{(view.State.Next is null ? "" : ", in a renewal")}."
                 : "No party is silent, so the circle is busy, or the cluster refuses its outcomes. 'pbft doctor' says more."

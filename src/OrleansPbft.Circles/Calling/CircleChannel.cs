@@ -32,12 +32,12 @@ internal sealed class CircleChannel(IPbftClient cluster, string circle)
 
     public TimeSpan SubmitTook { get; private set; }
 
-    public Signed Sign<T>(CircleKeys keys, Terms terms, T message)
-        where T : IStoredRecord<T> => Signed.Create(message, keys.Signing, terms.Digest, cluster.Id);
+    public Signed Sign<T>(CircleKeys keys, CharterHeader header, T message)
+        where T : IStoredRecord<T> => Signed.Create(message, keys.Signing, header.Digest, cluster.Id);
 
-    public Task FoundAsync(Terms terms, CancellationToken cancellationToken) =>
+    public Task FoundAsync(CharterHeader header, CancellationToken cancellationToken) =>
         new GrainClient(cluster).AskAsync(
-            CallOf(nameof(ICircle.Found), terms.Encode()),
+            CallOf(nameof(ICircle.Found), header.Encode()),
             isReadOnly: false,
             cancellationToken
         );
@@ -65,8 +65,8 @@ internal sealed class CircleChannel(IPbftClient cluster, string circle)
     public Task ApplyAsync(CancellationToken cancellationToken) =>
         ChangeAsync(CallOf(nameof(ICircle.Apply), After), cancellationToken);
 
-    public Task ApproveAsync(Signed terms, CancellationToken cancellationToken) =>
-        ChangeAsync(CallOf(nameof(ICircle.Approve), terms.Encode(), After), cancellationToken);
+    public Task ApproveAsync(Signed header, CancellationToken cancellationToken) =>
+        ChangeAsync(CallOf(nameof(ICircle.Approve), header.Encode(), After), cancellationToken);
 
     /// <summary>Reads a view that has all writes which were answered before; null if the cluster has no such circle.</summary>
     public async Task<QueueView?> ReadViewAsync(CancellationToken cancellationToken)

@@ -11,7 +11,7 @@ namespace OrleansPbft;
 public sealed class CircleGuest : IAsyncDisposable, ICircleEndpoint
 {
     private readonly CircleCaller _caller;
-    private readonly Loop _watching = new();
+    private readonly WorkerLoop _watching = new();
     private readonly CancellationTokenSource _ending = new();
     private readonly Lock _gate = new();
     private volatile Seat _seat;
@@ -26,7 +26,7 @@ public sealed class CircleGuest : IAsyncDisposable, ICircleEndpoint
         Channel = new(cluster, charter.Circle);
         _caller = new(
             Channel,
-            terms => terms.Digest == _seat.Charter.Terms.Digest ? _seat : null,
+            header => header.Digest == _seat.Charter.Header.Digest ? _seat : null,
             time ?? TimeProvider.System
         );
         _caller.Admitted += _watching.Wake;
@@ -108,7 +108,7 @@ public sealed class CircleGuest : IAsyncDisposable, ICircleEndpoint
     }
 
     internal Task RunAsync(CancellationToken cancellationToken) =>
-        Loop.RunAllAsync(
+        WorkerLoop.RunAllAsync(
             [(_caller.Sending, _caller.SendAsync), (_watching, WatchAsync)],
             onRetrying: null,
             cancellationToken

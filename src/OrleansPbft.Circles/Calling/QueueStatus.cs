@@ -51,7 +51,7 @@ internal sealed record QueueStatus(
             );
         var since = oldest is null ? (DateTimeOffset?)null : new Instant(oldest.Entry.Time).ToDateTimeOffset();
         return new(
-            state.Terms.Digest.ToHex(),
+            state.Charter.Digest.ToHex(),
             head.Number,
             state.Last - head.Number,
             since,

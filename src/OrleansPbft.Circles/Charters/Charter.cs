@@ -18,9 +18,9 @@ public sealed class Charter
 
     private readonly CharterDocument _document;
 
-    private Charter(CharterDocument document, Terms terms)
+    private Charter(CharterDocument document, CharterHeader header)
     {
-        (_document, Terms) = (document, terms);
+        (_document, Header) = (document, header);
         Participants =
         [
             .. document.Participants.Select(static one => new CircleParticipant(one.Name, one.Card, [.. one.Roles])
@@ -31,10 +31,10 @@ public sealed class Charter
     }
 
     /// <summary>The circle's id, which is the key of its <see cref="ICircle"/>. A renewal keeps it.</summary>
-    public string Circle => Version == 1 ? Terms.FoundedId : _document.Circle;
+    public string Circle => Version == 1 ? Header.FoundedId : _document.Circle;
 
     /// <summary>A digest of the whole charter, in 64 hexadecimal digits.</summary>
-    public string Fingerprint => Terms.Digest.ToHex();
+    public string Fingerprint => Header.Digest.ToHex();
 
     /// <summary>1 for the first charter of a circle, and one more for each renewal.</summary>
     public int Version => _document.Version;
@@ -48,7 +48,7 @@ public sealed class Charter
     /// <summary>The parties and the guests.</summary>
     public IReadOnlyList<CircleParticipant> Participants { get; }
 
-    internal Terms Terms { get; }
+    internal CharterHeader Header { get; }
 
     /// <summary>That of the private rows, which is independent of the cluster's.</summary>
     internal int FormatVersion => _document.FormatVersion;
@@ -73,13 +73,15 @@ public sealed class Charter
         try
         {
             var document = JsonSerializer.Deserialize<CharterDocument>(text, ServiceJson.Options);
-            var terms = TermsOf(document ?? throw new JsonException("It is null."));
+            var header = HeaderOf(document ?? throw new JsonException("It is null."));
             // The drafter knows the secret, so a charter from anybody else must never be used.
-            var drafter = terms.Parties.FirstOrDefault(party => party.Name == document.Drafter);
+            var drafter = header.Parties.FirstOrDefault(party => party.Name == document.Drafter);
             return
                 drafter is not null
-                && SigningInput.Charter(terms.Digest).IsSignedBy(drafter.Key, Convert.FromHexString(document.Signature))
-                ? new(document, terms)
+                && SigningInput
+                    .Charter(header.Digest)
+                    .IsSignedBy(drafter.Key, Convert.FromHexString(document.Signature))
+                ? new(document, header)
                 : throw new InvalidDataException(
                     "The charter was changed, or none of its parties has drafted it. Get the file again."
                 );
@@ -176,7 +178,7 @@ public sealed class Charter
         CharterDocument document = new(
             previous?.Charter.Circle ?? "",
             (previous?.Charter.Version ?? 0) + 1,
-            (previous?.Charter.Terms.Digest ?? Digest.Zero).ToHex(),
+            (previous?.Charter.Header.Digest ?? Digest.Zero).ToHex(),
             needed ?? entries.Count(static one => !one.IsGuest),
             program,
             FormatVersions.Newest,
@@ -188,15 +190,15 @@ public sealed class Charter
             entries,
             cipher.Commitment
         );
-        TermsOf(document); // checks the cards and the names before they are used
+        HeaderOf(document); // checks the cards and the names before they are used
         document = document with { Participants = Array.ConvertAll(entries, Seal) };
-        var terms = TermsOf(document);
+        var header = HeaderOf(document);
         return new(
             document with
             {
-                Signature = Convert.ToHexStringLower(SigningInput.Charter(terms.Digest).Sign(drafter.Signing)),
+                Signature = Convert.ToHexStringLower(SigningInput.Charter(header.Digest).Sign(drafter.Signing)),
             },
-            terms
+            header
         );
 
         CharterEntry Seal(CharterEntry one)
@@ -217,7 +219,7 @@ public sealed class Charter
         SHA256.HashData(Encoding.UTF8.GetBytes($"OrleansPbft/1 circle secret\0{drafter}\0{commitment}\0{reader}"));
 
     /// <exception cref="ArgumentException">The document is not valid.</exception>
-    private static Terms TermsOf(CharterDocument document)
+    private static CharterHeader HeaderOf(CharterDocument document)
     {
         if (document.FormatVersion is < 3 or > FormatVersions.Newest)
             throw new ArgumentException(
@@ -244,7 +246,13 @@ public sealed class Charter
             : !one.Sealed.All(char.IsAsciiHexDigitLower) || int.IsOddInteger(one.Sealed.Length)
                 ? throw new ArgumentException($"The secret of {one.Name} is malformed.")
             : new Signatory(one.Name, card.Signing, !one.IsGuest));
-        Terms terms = new(document.Version, previous, document.Needed, signatories, Digest.Of(document.Encode()));
-        return terms.FindProblem() is { } problem ? throw new ArgumentException(problem) : terms;
+        CharterHeader header = new(
+            document.Version,
+            previous,
+            document.Needed,
+            signatories,
+            Digest.Of(document.Encode())
+        );
+        return header.FindProblem() is { } problem ? throw new ArgumentException(problem) : header;
     }
 }

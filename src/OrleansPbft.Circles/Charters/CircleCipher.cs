@@ -103,8 +103,8 @@ internal sealed class CircleCipher(byte[] secret)
     }
 
     /// <exception cref="InvalidDataException">The summary was changed, or is of another charter.</exception>
-    public Summary OpenSummary(Head head, Terms terms) =>
-        head.Summary.IsEmpty && terms.Version == 1 ? Summary.Empty
+    public Summary OpenSummary(Head head, CharterHeader header) =>
+        head.Summary.IsEmpty && header.Version == 1 ? Summary.Empty
         : head.Summary.Span is { Length: > Siv.NonceBytes } message
         && _summaries.TryOpen(message[..Siv.NonceBytes], [], message[Siv.NonceBytes..]) is { } padded
             ? CircleFormats.Decode<Summary>(

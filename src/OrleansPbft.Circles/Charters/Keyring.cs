@@ -41,8 +41,8 @@ internal sealed record Keyring(
         return new(charters, all, [.. charters.SelectMany(one => all.Select(one.Open)).OfType<Seat>()]);
     }
 
-    public Seat? SeatIn(Terms? terms) => Seats.FindLast(seat => seat.Charter.Terms.Digest == terms?.Digest);
+    public Seat? SeatIn(CharterHeader? header) => Seats.FindLast(seat => seat.Charter.Header.Digest == header?.Digest);
 
     /// <summary>Of several drafts of a renewal, the one that was accepted last.</summary>
-    public Charter? SuccessorOf(Terms terms) => Charters.FindLast(one => one.Terms.Previous == terms.Digest);
+    public Charter? SuccessorOf(CharterHeader header) => Charters.FindLast(one => one.Header.Previous == header.Digest);
 }

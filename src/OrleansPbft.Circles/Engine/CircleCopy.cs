@@ -4,11 +4,11 @@ using RecordCodec = OrleansPbft.GrainStore.RecordCodec;
 namespace OrleansPbft.Circles;
 
 /// <summary>Where a host is in its circle's history.</summary>
-/// <param name="Terms">Those whose secret the summary belongs to.</param>
-internal sealed record Position(Terms Terms, Head Head, Summary Summary) : IArrayRecord<Position>
+/// <param name="Charter">The one whose secret the summary belongs to.</param>
+internal sealed record Position(CharterHeader Charter, Head Head, Summary Summary) : IArrayRecord<Position>
 {
     public static Position Map(ref RecordCodec c, Position? r) =>
-        new(c.Of("terms"u8, r?.Terms), c.Of("head"u8, r?.Head), c.Of("summary"u8, r?.Summary));
+        new(c.Of("charter"u8, r?.Charter), c.Of("head"u8, r?.Head), c.Of("summary"u8, r?.Summary));
 }
 
 /// <summary>A call that was running when its host's process ended.</summary>

@@ -5,7 +5,7 @@ namespace OrleansPbft.Circles;
 /// <summary>A party's host: it runs a circle's calls, confirms their outcomes, and serves its own organisation (docs/internals/circles.md).</summary>
 /// <remarks>
 /// Four loops share the work, so that none waits for another's round trip. The <see cref="CircleCaller"/> submits, the
-/// <see cref="CircleChannel"/> watches, the <see cref="Follower"/> runs grains, and the <see cref="Confirmer"/> votes.
+/// <see cref="CircleChannel"/> watches, the <see cref="EntryExecutor"/> runs grains, and the <see cref="Confirmer"/> votes.
 /// </remarks>
 internal sealed class CircleEngine : ICircleEndpoint, IDisposable
 {
@@ -21,8 +21,8 @@ internal sealed class CircleEngine : ICircleEndpoint, IDisposable
     private readonly TimeProvider _time;
     private readonly CircleCaller _caller;
     private readonly Confirmer _confirmer;
-    private readonly Loop _following = new();
-    private readonly SemaphoreSlim _turn = new(1); // guards the follower
+    private readonly WorkerLoop _executing = new();
+    private readonly SemaphoreSlim _turn = new(1); // guards the executor
     private readonly ConcurrentQueue<PendingRead> _reads = [];
     private volatile Keyring _keyring;
     private volatile TaskCompletionSource _settled = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -65,14 +65,14 @@ internal sealed class CircleEngine : ICircleEndpoint, IDisposable
         copy.NoteCrash();
         Channel = new(cluster, charter.Circle) { After = copy.Marks.Number, CallsAfter = 0 };
         _confirmer = new(Channel, _time);
-        // A former party can read what is sealed under an earlier charter, and the follower may not have seen the view yet.
-        _caller = new(Channel, terms => terms.Version < copy.Marks.Version ? null : _keyring.SeatIn(terms), _time)
+        // A former party can read what is sealed under an earlier charter, and the executor may not have seen the view yet.
+        _caller = new(Channel, header => header.Version < copy.Marks.Version ? null : _keyring.SeatIn(header), _time)
         {
-            FindProblem = () => Follower.Obstacle,
+            FindProblem = () => Executor.Obstacle,
         };
-        _caller.Admitted += _following.Wake;
+        _caller.Admitted += _executing.Wake;
         Channel.Changed += () =>
-            Array.ForEach([_following, _caller.Sending, _confirmer.Sending], static loop => loop.Wake());
+            Array.ForEach([_executing, _caller.Sending, _confirmer.Sending], static loop => loop.Wake());
         Client = new CircleClient(this, Name, _time);
     }
 
@@ -99,16 +99,16 @@ internal sealed class CircleEngine : ICircleEndpoint, IDisposable
     public Func<Vote, Vote>? AlterVote { get; init; }
 
     public CircleStatus Status =>
-        Follower.Status with
+        Executor.Status with
         {
-            Problem = Follower.Status.Problem
+            Problem = Executor.Status.Problem
                 ?? (_lastFailure is { } failure && _time.GetUtcNow() - failure.At < Timeout ? failure.Message : null),
             Queue = QueueStatus.Of(Channel.View),
         };
 
     private string Name => _keyring.Seats[0].Name;
 
-    private Follower Follower => LazyInitializer.EnsureInitialized(ref field, () => new(
+    private EntryExecutor Executor => LazyInitializer.EnsureInitialized(ref field, () => new(
                 Channel,
                 _confirmer,
                 _copy,
@@ -127,7 +127,7 @@ internal sealed class CircleEngine : ICircleEndpoint, IDisposable
     public void Accept(Charter other, CircleKeys? keys = null)
     {
         _keyring = _keyring.With(other, keys);
-        _following.Wake();
+        _executing.Wake();
     }
 
     /// <summary>Goes back to the cluster's head. Returns the folder that keeps the rows which the cluster has lost.</summary>
@@ -137,14 +137,14 @@ internal sealed class CircleEngine : ICircleEndpoint, IDisposable
         _turn.Wait();
         try
         {
-            return Follower.Status.State == HostState.RolledBack
-                ? Follower.AcceptRollback()
+            return Executor.Status.State == HostState.RolledBack
+                ? Executor.AcceptRollback()
                 : throw new InvalidOperationException("The circle was not rolled back.");
         }
         finally
         {
             _turn.Release();
-            _following.Wake();
+            _executing.Wake();
         }
     }
 
@@ -152,17 +152,17 @@ internal sealed class CircleEngine : ICircleEndpoint, IDisposable
     /// <exception cref="PbftException">The cluster has not answered, or has refused a message. Repeat the step.</exception>
     public async Task<bool> StepAsync(CancellationToken cancellationToken = default) =>
         await _caller.SendAsync(cancellationToken)
-        | await FollowAsync(needsFreshView: true, cancellationToken)
+        | await ExecuteAsync(needsFreshView: true, cancellationToken)
         | await _confirmer.SendAsync(AlterVote, cancellationToken);
 
     /// <summary>Runs until it is cancelled, or until the disk fails or too many calls hang.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
-        await using var timer = _time.CreateTimer(_ => _following.Wake(), null, IdlePollPause, IdlePollPause);
-        await Loop.RunAllAsync(
+        await using var timer = _time.CreateTimer(_ => _executing.Wake(), null, IdlePollPause, IdlePollPause);
+        await WorkerLoop.RunAllAsync(
             [
                 (_caller.Sending, _caller.SendAsync),
-                (_following, token => FollowAsync(needsFreshView: false, token)),
+                (_executing, token => ExecuteAsync(needsFreshView: false, token)),
                 (_confirmer.Sending, token => _confirmer.SendAsync(AlterVote, token)),
                 (new(), WatchAsync),
             ],
@@ -187,7 +187,7 @@ internal sealed class CircleEngine : ICircleEndpoint, IDisposable
         _caller.Close();
         while (_reads.TryDequeue(out var read))
             read.TrySetException(new PbftConnectionException("The circle's host has stopped.", mayHaveExecuted: false));
-        Follower.Save();
+        Executor.Save();
     }
 
     Task<BundleAnswer> ICircleEndpoint.SubmitAsync(Bytes[] operations, CancellationToken cancellationToken) =>
@@ -210,14 +210,14 @@ internal sealed class CircleEngine : ICircleEndpoint, IDisposable
     private async Task<BundleAnswer> ReadAsync(PendingRead read, CancellationToken cancellationToken)
     {
         _reads.Enqueue(read);
-        _following.Wake();
+        _executing.Wake();
         try
         {
             return await await read.Task.WaitAsync(Timeout, _time, cancellationToken).ConfigureAwait(false);
         }
         catch (TimeoutException)
         {
-            var cause = Follower.Obstacle
+            var cause = Executor.Obstacle
                 ?? "The cluster has not said whether the host's rows are current, or the host is busy.";
             throw new PbftTimeoutException(
                 $"The circle's host has not answered within {Timeout.TotalSeconds:0.#} s. {cause}",
@@ -230,7 +230,7 @@ internal sealed class CircleEngine : ICircleEndpoint, IDisposable
         }
     }
 
-    private async Task<bool> FollowAsync(bool needsFreshView, CancellationToken cancellationToken)
+    private async Task<bool> ExecuteAsync(bool needsFreshView, CancellationToken cancellationToken)
     {
         // A read needs a head that was fetched after the read arrived.
         List<PendingRead> reads = [];
@@ -239,23 +239,23 @@ internal sealed class CircleEngine : ICircleEndpoint, IDisposable
         await _turn.WaitAsync(cancellationToken);
         try
         {
-            var before = Follower.Status;
-            var hasWorked = await Follower.FollowAsync(
+            var before = Executor.Status;
+            var hasWorked = await Executor.ExecuteAsync(
                 _keyring,
                 needsFreshView || reads.Exists(static read => read.NeedsHead),
                 cancellationToken
             );
             reads.ForEach(static read => read.NeedsHead = false);
-            if (Follower.Status.Settled != before.Settled)
+            if (Executor.Status.Settled != before.Settled)
                 Interlocked.Exchange(ref _settled, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
-            if (Follower.Status.State != before.State)
+            if (Executor.Status.State != before.State)
                 _caller.Sending.Wake();
             foreach (var read in reads)
                 hasWorked |= await TryAnswerAsync(read);
-            hasWorked |= await _caller.CollectAsync(Follower.Status.Settled, cancellationToken) | Poll();
+            hasWorked |= await _caller.CollectAsync(Executor.Status.Settled, cancellationToken) | Poll();
             if (_time.GetUtcNow() - _savedAt >= SaveInterval)
             {
-                Follower.Save();
+                Executor.Save();
                 _savedAt = _time.GetUtcNow();
             }
 
@@ -271,24 +271,24 @@ internal sealed class CircleEngine : ICircleEndpoint, IDisposable
     private async Task<bool> TryAnswerAsync(PendingRead read)
     {
         if (
-            Follower is
+            Executor is
             { IsCurrent: false, Status: { State: HostState.Stopped or HostState.RolledBack, Problem: var problem } }
         )
             return read.TrySetException(new PbftRefusedException(503, "circle-stopped", problem!));
-        if (read.Task.IsCompleted || !Follower.IsCurrent)
+        if (read.Task.IsCompleted || !Executor.IsCurrent)
             return false;
-        (var results, read.IsAwaited) = await Follower.QueryAsync(read.Operations);
+        (var results, read.IsAwaited) = await Executor.QueryAsync(read.Operations);
         return read.TrySetResult(
             results is null && !read.IsPoll
                 ? _caller.SubmitAsync(read.Operations, Timeout, CancellationToken.None)
-                : Task.FromResult(CircleCaller.AnswerOf(results ?? [], Follower.Status.Settled, AnswerPath.Quorum))
+                : Task.FromResult(CircleCaller.AnswerOf(results ?? [], Executor.Status.Settled, AnswerPath.Quorum))
         );
     }
 
     /// <summary>Submits a poll if scheduled work is due. Its entry gives that work an agreed time.</summary>
     private bool Poll()
     {
-        if (_poll is { IsCompleted: false } || Follower is not { IsCurrent: true, Due: var (due, rank) })
+        if (_poll is { IsCompleted: false } || Executor is not { IsCurrent: true, Due: var (due, rank) })
             return false;
         var (now, results) = (_time.GetUtcNow(), _poll?.IsCompletedSuccessfully == true ? _poll.Result.Results : []);
         _ = _poll?.Exception; // a poll that has timed out is simply repeated
@@ -317,7 +317,7 @@ internal sealed class CircleEngine : ICircleEndpoint, IDisposable
             Timeout,
             CancellationToken.None
         );
-        _poll.ConfigureAwait(false).GetAwaiter().OnCompleted(_following.Wake);
+        _poll.ConfigureAwait(false).GetAwaiter().OnCompleted(_executing.Wake);
         return true;
     }
 

@@ -4,7 +4,7 @@ using System.Reflection;
 namespace OrleansPbft.Circles;
 
 /// <summary>The charter that a party wants next, or the current one if it wants none, with the keys that say so.</summary>
-internal sealed record Wish(Terms Current, Terms Next, ImmutableList<CircleKeys> Keys);
+internal sealed record Wish(CharterHeader Current, CharterHeader Next, ImmutableList<CircleKeys> Keys);
 
 /// <summary>Sends a host's votes, parts and approvals.</summary>
 /// <remarks>It remembers nothing that it has sent. Each round sends what the newest view lacks, so a lost message needs no other care.</remarks>
@@ -22,7 +22,7 @@ internal sealed class Confirmer(CircleChannel channel, TimeProvider time)
     private volatile ImmutableList<TriedEntry> _tried = [];
     private volatile Wish? _wish;
 
-    public Loop Sending { get; } = new();
+    public WorkerLoop Sending { get; } = new();
 
     /// <summary>The outcomes that have not settled, in order.</summary>
     public ImmutableList<TriedEntry> Tried
@@ -87,7 +87,7 @@ internal sealed class Confirmer(CircleChannel channel, TimeProvider time)
                 // The cluster takes a part only from a vote that decides, so a large one does not travel on the off chance.
                 var isAlone = isOwn && isSmall && isOldest && slot.Number == state.Last && !isSettling;
                 yield return ConfirmAsync(
-                    channel.Sign(tried.Voter.Keys, tried.Voter.Charter.Terms, vote),
+                    channel.Sign(tried.Voter.Keys, tried.Voter.Charter.Header, vote),
                     isSettling || isSmall ? outcome[0] : null,
                     isAlone ? TimeSpans.Min(channel.SubmitTook / 2, UploadStagger) : TimeSpan.Zero
                 );
@@ -112,7 +112,7 @@ internal sealed class Confirmer(CircleChannel channel, TimeProvider time)
 
     private IEnumerable<Task> Approve(QueueState state, CancellationToken cancellationToken)
     {
-        if (Wish is not var (current, next, keys) || current.Digest != state.Terms.Digest)
+        if (Wish is not var (current, next, keys) || current.Digest != state.Charter.Digest)
             return [];
         // If the last approval had to wait for an upload, repeating any one begins the renewal.
         var repeats = state.Approved?.Digest == next.Digest && state.MayRenew(Instant.Of(time.GetUtcNow()));

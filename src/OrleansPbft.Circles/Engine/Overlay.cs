@@ -95,12 +95,12 @@ internal sealed class Overlay(SettledRows rows, Seat seat, GrainClasses classes,
         );
         // The parties know each other's call keys, so only the signature shows who has called.
         var isAuthentic =
-            seat.Charter.Terms.Find(signed.Key)?.Name == entry.Submitter && signed.IsValid<Submission>(entry.Carrier);
+            seat.Charter.Header.Find(signed.Key)?.Name == entry.Submitter && signed.IsValid<Submission>(entry.Carrier);
         var basis = before.Head.BasisOf(slot);
         var batch = new Batch(entry, cipher.SeedOf(basis), unfinished, before.Head.Failures)
         {
             HasCrashed = Array.Exists(copy.Marks.Crashes, crash => crash.Content == entry.Content),
-            IsOfGuest = seat.Charter.Terms.Find(signed.Key)?.IsParty != true,
+            IsOfGuest = seat.Charter.Header.Find(signed.Key)?.IsParty != true,
             Summary = before.Summary with { Number = entry.Number, Time = Math.Max(entry.Time, before.Summary.Time) },
         };
 
@@ -128,7 +128,7 @@ internal sealed class Overlay(SettledRows rows, Seat seat, GrainClasses classes,
         );
         var outcome = OutcomeParts.Of(changes.Select(change => cipher.Seal(change.After)), last);
         Position after = new(
-            before.Terms,
+            before.Charter,
             before.Head.Settle(slot, outcome.Digest, last.Summary, outcome.Count),
             summary
         );

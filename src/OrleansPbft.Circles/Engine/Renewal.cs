@@ -79,7 +79,7 @@ internal static class Renewal
 
         var outcome = new OutcomeParts(bodies, index => BodyAt(index).Encode());
         Position after = new(
-            next.Charter.Terms,
+            next.Charter.Header,
             before.Head.Settle(slot, outcome.Digest, last.Summary, outcome.Count),
             summary
         );

@@ -9,7 +9,7 @@ namespace OrleansPbft.Circles;
 internal sealed class RowLoader(
     CircleChannel channel,
     CircleCipher cipher,
-    Terms terms,
+    CharterHeader header,
     long written,
     CancellationToken cancellationToken
 )
@@ -37,7 +37,7 @@ internal sealed class RowLoader(
         {
             var page = await channel.ReadRowsAsync(after, cancellationToken);
             _nextPart = after == "" ? page.Applied : _nextPart;
-            if (page.Charter != terms.Digest || !await TryFollowAsync(page.Applied, Commit))
+            if (page.Charter != header.Digest || !await TryFollowAsync(page.Applied, Commit))
                 return false;
             if (page.Cells is [])
                 break;
@@ -49,7 +49,7 @@ internal sealed class RowLoader(
         }
 
         var view = await channel.ReadViewAsync(cancellationToken);
-        if (view?.State.Terms.Digest != terms.Digest || !await TryFollowAsync(view.Head.LogEnd, Commit))
+        if (view?.State.Charter.Digest != header.Digest || !await TryFollowAsync(view.Head.LogEnd, Commit))
             return false;
         rows.Commit([], Verify(view.Head));
         return true;
@@ -68,7 +68,7 @@ internal sealed class RowLoader(
         while (_nextPart < end)
         {
             var page = await channel.ReadLogAsync(_nextPart, cancellationToken);
-            if (page.Charter != terms.Digest || page.Bodies is [])
+            if (page.Charter != header.Digest || page.Bodies is [])
                 return false;
             for (var i = 0; i < page.Bodies.Length && _nextPart < end; i++, _nextPart++)
                 apply(CircleFormats.Decode<PartBody>(page.Bodies[i]).Cells);
@@ -85,9 +85,9 @@ internal sealed class RowLoader(
 
     private Position Verify(Head head)
     {
-        var summary = cipher.OpenSummary(head, terms);
+        var summary = cipher.OpenSummary(head, header);
         return summary.Sum != _sum ? throw CircleCipher.Damaged("lacks rows, or has old ones")
             : summary.Number < written ? throw CircleCipher.Damaged("has older rows than this host has seen")
-            : new(terms, head, summary);
+            : new(header, head, summary);
     }
 }

@@ -84,7 +84,7 @@ internal sealed class CircleFolder : IDisposable
             );
         _ = Newest;
         var self = FindIn(charter.Participants)?.Self;
-        var before = Array.Find(accepted, old => old.Terms.Digest == charter.Terms.Previous);
+        var before = Array.Find(accepted, old => old.Header.Digest == charter.Header.Previous);
         return (self, FindIn(before?.Participants ?? [])?.Self) switch
         {
             (null, not { IsGuest: false }) => throw new InvalidDataException(

@@ -160,7 +160,7 @@ public sealed class CircleFaultTests
         var (channel, keys) = (circle.Guest.Channel, circle.KeysOf("regulator"));
         var garbage = Enumerable
             .Range(0, 9)
-            .Select(_ => channel.Sign(keys, circle.Charter.Terms, new Submission(Guid.NewGuid(), 0, new byte[99])))
+            .Select(_ => channel.Sign(keys, circle.Charter.Header, new Submission(Guid.NewGuid(), 0, new byte[99])))
             .ToArray();
 
         List<(AdmissionStatus, long)> answers = [];
@@ -185,32 +185,32 @@ public sealed class CircleFaultTests
         using var circle = new TestCircle();
         _ = circle.Alpha.Client.GetGrain<IAgreement>("a").Charge(1);
         while (await circle.Alpha.StepAsync(Cancelled)) { }
-        var (channel, terms) = (circle.Guest.Channel, circle.Charter.Terms);
+        var (channel, header) = (circle.Guest.Channel, circle.Charter.Header);
         var ballot = circle.Alpha.Channel.View!.Find(1)!.Ballots.Single();
         Circles.Vote vote = new(1, ballot.Basis, ballot.Outcome, "1");
-        var forOtherCarrier = channel.Sign(circle.KeysOf("beta"), terms, vote);
+        var forOtherCarrier = channel.Sign(circle.KeysOf("beta"), header, vote);
 
         await RefusedAsync(
             "does not have this key",
             channel.SubmitAsync(
-                channel.Sign(circle.KeysOf("stranger"), terms, new Submission(Guid.NewGuid(), 0, default)),
+                channel.Sign(circle.KeysOf("stranger"), header, new Submission(Guid.NewGuid(), 0, default)),
                 Cancelled
             )
         );
         await RefusedAsync(
             "A guest cannot confirm",
-            channel.ConfirmAsync(channel.Sign(circle.KeysOf("regulator"), terms, vote), null, Cancelled)
+            channel.ConfirmAsync(channel.Sign(circle.KeysOf("regulator"), header, vote), null, Cancelled)
         );
         await RefusedAsync(
             "beginning of its first charter",
-            new CircleChannel(circle.Cluster, new('0', 32)).FoundAsync(terms, Cancelled)
+            new CircleChannel(circle.Cluster, new('0', 32)).FoundAsync(header, Cancelled)
         );
         circle.Cluster.Client = new(2);
         await RefusedAsync("for another client", channel.ConfirmAsync(forOtherCarrier, null, Cancelled));
 
         // Beta agrees, but sends other rows than those that it has voted for.
         Part forged = new(new PartBody([new("name", false, new byte[1])], default, default, []).Encode(), Digest.Zero);
-        await channel.ConfirmAsync(channel.Sign(circle.KeysOf("beta"), terms, vote), forged, Cancelled);
+        await channel.ConfirmAsync(channel.Sign(circle.KeysOf("beta"), header, vote), forged, Cancelled);
         Assert.Equal(0, channel.View!.Head.Number);
         while (await circle.Alpha.StepAsync(Cancelled)) { }
         Assert.Equal(1, circle.Alpha.Status.Settled);
@@ -247,7 +247,7 @@ public sealed class CircleFaultTests
         var before = cluster.State.Quota!.Growth["one"];
         var vote = circle.Beta.Channel.Sign(
             circle.KeysOf("beta"),
-            circle.Charter.Terms,
+            circle.Charter.Header,
             new Circles.Vote(circle.Alpha.Channel.View!.State.Last, default, default, "1")
         );
         var call = ExecutedGrains.CallOf<ICircle>(nameof(ICircle.Confirm), vote.Encode(), "", 0) with

@@ -90,7 +90,7 @@ public sealed class CircleRenewalTests
         await circle.SettleAsync();
         var guest = new CircleGuest(link, circle.Charter, circle.KeysOf("regulator"), circle.Time);
         guest.Accept(await RemoveBetaAsync(circle));
-        link.AlterState = state => state with { Terms = circle.Charter.Terms };
+        link.AlterState = state => state with { Charter = circle.Charter.Header };
         await host.Channel.ReadViewAsync(Cancelled);
 
         _ = host.Client.GetGrain<IAgreement>("a").Charge(1);
@@ -128,7 +128,7 @@ public sealed class CircleRenewalTests
             {
                 for (var i = 0; i < CircleLimits.MaxWaitingPerKey; i++)
                     await channel.SubmitAsync(
-                        channel.Sign(keys, circle.Charter.Terms, new Submission(Guid.NewGuid(), 0, default)),
+                        channel.Sign(keys, circle.Charter.Header, new Submission(Guid.NewGuid(), 0, default)),
                         Cancelled
                     );
                 await circle.Alpha.StepAsync(Cancelled);
@@ -151,7 +151,7 @@ public sealed class CircleRenewalTests
         circle.Beta.Accept(next);
         await circle.SettleAsync();
         var (channel, keys) = (circle.Guest.Channel, circle.KeysOf("gamma"));
-        await channel.ApproveAsync(channel.Sign(keys, circle.Charter.Terms, next.Terms), Cancelled);
+        await channel.ApproveAsync(channel.Sign(keys, circle.Charter.Header, next.Header), Cancelled);
         await circle.SettleAsync();
         Assert.Equal(
             ["gamma"],

@@ -25,7 +25,7 @@ public sealed class CircleUploadTests
         var slot = circle.Alpha.Channel.View!.Slots[^1];
         var ballot = Assert.Single(slot.Ballots);
         Circles.Vote vote = new(slot.Number, ballot.Basis, ballot.Outcome, "1");
-        var signed = beta.Channel.Sign(circle.KeysOf("beta"), circle.Charter.Terms, vote);
+        var signed = beta.Channel.Sign(circle.KeysOf("beta"), circle.Charter.Header, vote);
         await beta.Channel.ConfirmAsync(signed, part: null, Cancelled);
         await circle.SettleAsync();
         Assert.NotNull(circle.Alpha.Channel.View!.State.Agreed);

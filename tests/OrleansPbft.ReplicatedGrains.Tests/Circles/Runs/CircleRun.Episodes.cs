@@ -133,7 +133,7 @@ internal sealed partial class CircleRun
             Assert.InRange(sent, 0, CircleLimits.MaxWaitingPerKey);
             var garbage = new byte[_random.GetItems([0, 1, 16, 300, 5000], 1)[0]];
             _random.NextBytes(garbage);
-            var signed = channel.Sign(keys, _charter.Terms, new Submission(Guid.NewGuid(), last, garbage));
+            var signed = channel.Sign(keys, _charter.Header, new Submission(Guid.NewGuid(), last, garbage));
             status = (await channel.SubmitAsync(signed, Cancelled)).Status;
         }
 
@@ -188,7 +188,7 @@ internal sealed partial class CircleRun
         Restart(newcomer);
         _parties.Add(newcomer);
         await UntilAsync(() =>
-            _parties.TrueForAll(party => party.Host.Channel.View?.State.Terms.Version == next.Version)
+            _parties.TrueForAll(party => party.Host.Channel.View?.State.Charter.Version == next.Version)
         );
         _charter = next;
         await UntilAsync(() => leaver.Host.Status.State == HostState.Stopped);

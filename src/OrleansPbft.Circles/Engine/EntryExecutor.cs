@@ -2,7 +2,7 @@ namespace OrleansPbft.Circles;
 
 /// <summary>Keeps a host's rows at the cluster's head, and runs the entries that wait beyond it. Not thread-safe, except for its status.</summary>
 /// <param name="onSettled">Gets the results of each settled entry that this host has run.</param>
-internal sealed class Follower(
+internal sealed class EntryExecutor(
     CircleChannel channel,
     Confirmer confirmer,
     CircleCopy copy,
@@ -49,11 +49,11 @@ internal sealed class Follower(
     /// <summary>When scheduled work is due after the entries that were run, and this party's turn to poll; null if unknown.</summary>
     public (Instant Due, int Rank)? Due =>
         _overlay is { Seat: var seat } && _status.State == HostState.Running
-            ? (_overlay.Clock.Next.Due, seat.Charter.Terms.Parties.TakeWhile(party => party.Name != seat.Name).Count())
+            ? (_overlay.Clock.Next.Due, seat.Charter.Header.Parties.TakeWhile(party => party.Name != seat.Name).Count())
             : null;
 
     /// <summary>Acts on the newest view. Returns true if the rows, the outcomes or the state have changed.</summary>
-    public async Task<bool> FollowAsync(Keyring keyring, bool needsFreshView, CancellationToken cancellationToken)
+    public async Task<bool> ExecuteAsync(Keyring keyring, bool needsFreshView, CancellationToken cancellationToken)
     {
         Open();
         var view = channel.View;
@@ -79,7 +79,7 @@ internal sealed class Follower(
         (IsCurrent, _last) = (false, null);
         try
         {
-            if (!await TryFollowAsync(keyring, view, cancellationToken))
+            if (!await TryExecuteAsync(keyring, view, cancellationToken))
                 return true;
             _last = (keyring, view, false);
         }
@@ -144,10 +144,10 @@ internal sealed class Follower(
     }
 
     /// <returns>False if it must be called again with another view.</returns>
-    private async Task<bool> TryFollowAsync(Keyring keyring, QueueView? view, CancellationToken cancellationToken)
+    private async Task<bool> TryExecuteAsync(Keyring keyring, QueueView? view, CancellationToken cancellationToken)
     {
         var seen = copy.Marks;
-        var isOfOlderCharter = view?.State.Terms.Version < seen.Version;
+        var isOfOlderCharter = view?.State.Charter.Version < seen.Version;
         if (
             isOfOlderCharter
             || (view?.Head.Number ?? 0) < seen.Number
@@ -165,7 +165,7 @@ internal sealed class Follower(
                             : ""
                     )
             );
-            var own = keyring.Seats.Find(one => one.Charter.Terms.Digest == _rows?.Position!.Terms.Digest);
+            var own = keyring.Seats.Find(one => one.Charter.Header.Digest == _rows?.Position!.Charter.Digest);
             if (own?.Charter.Program == program && _rows!.Position!.Head.Number == seen.Number)
                 IsCurrent = await RunAsync(own, static _ => true);
             return true;
@@ -180,25 +180,25 @@ internal sealed class Follower(
                     HostState.Stopped,
                     "The cluster has no such circle. Check the cluster, or start with the circle's first charter."
                 );
-            await channel.FoundAsync(first.Terms, cancellationToken);
+            await channel.FoundAsync(first.Header, cancellationToken);
             return false;
         }
 
         CommitTried(view, keyring);
-        var (terms, next) = (view.State.Terms, keyring.SuccessorOf(view.State.Terms));
-        var (seat, nextSeat) = (keyring.SeatIn(terms), keyring.SeatIn(next?.Terms));
+        var (header, next) = (view.State.Charter, keyring.SuccessorOf(view.State.Charter));
+        var (seat, nextSeat) = (keyring.SeatIn(header), keyring.SeatIn(next?.Header));
         if ((seat?.Cipher ?? nextSeat?.PreviousCipher) is not { } cipher)
             return Stop(
                 HostState.Stopped,
-                $"The circle has the charter {terms.Digest.ToHex()}, version {terms.Version}, in which this host is no party or which it lacks. Get that file from a party."
+                $"The circle has the charter {header.Digest.ToHex()}, version {header.Version}, in which this host is no party or which it lacks. Get that file from a party."
             );
         if (!await TryLoadAsync(view, cipher, cancellationToken))
             return false;
 
-        var refusal = Decide(keyring, terms, seat, next, nextSeat);
+        var refusal = Decide(keyring, header, seat, next, nextSeat);
         var canRun = seat is { Cipher: not null } && seat.Charter.Program == program;
         if (view.State.Next is { } renewing)
-            Renew(view, refusal is null && renewing.Digest == next?.Terms.Digest ? nextSeat : null, cancellationToken);
+            Renew(view, refusal is null && renewing.Digest == next?.Header.Digest ? nextSeat : null, cancellationToken);
         else if (canRun)
             Report(HostState.Running, refusal);
         else if (next is not null && refusal is null)
@@ -255,9 +255,9 @@ internal sealed class Follower(
     {
         var (state, loader) = (
             view.State,
-            new RowLoader(channel, cipher, view.State.Terms, copy.Marks.Written, cancellationToken)
+            new RowLoader(channel, cipher, view.State.Charter, copy.Marks.Written, cancellationToken)
         );
-        var isOfCharter = _rows?.Position!.Terms.Digest == state.Terms.Digest;
+        var isOfCharter = _rows?.Position!.Charter.Digest == state.Charter.Digest;
         if (isOfCharter && !_isVerified && !(_isVerified = _rows!.Verify(cipher)))
             throw new DamagedStateException();
         if (isOfCharter && _rows!.Position!.Head.Number == view.Head.Number)
@@ -294,7 +294,7 @@ internal sealed class Follower(
     }
 
     /// <summary>Decides which charter this party approves. Returns why it does not approve the next; null if it does, or has none.</summary>
-    private string? Decide(Keyring keyring, Terms current, Seat? seat, Charter? next, Seat? nextSeat)
+    private string? Decide(Keyring keyring, CharterHeader current, Seat? seat, Charter? next, Seat? nextSeat)
     {
         if (next is not null && (_checked?.Next != next || !ReferenceEquals(_checked.Value.Keyring, keyring)))
         {
@@ -307,7 +307,7 @@ internal sealed class Follower(
         }
 
         var refusal = next is null ? null : _checked!.Value.Refusal;
-        var wanted = refusal is null ? next?.Terms ?? current : current;
+        var wanted = refusal is null ? next?.Header ?? current : current;
         if (
             confirmer.Wish is not var (known, approved, keys)
             || (known.Digest, approved.Digest, keys) != (current.Digest, wanted.Digest, keyring.Keys)
@@ -424,13 +424,13 @@ internal sealed class Follower(
 
     private void OnMoved()
     {
-        var (terms, head, summary) = _rows!.Position!;
+        var (header, head, summary) = _rows!.Position!;
         if (head.Number > copy.Marks.Number)
             copy.Marks = copy.Marks with
             {
                 Number = head.Number,
                 Digest = head.Digest,
-                Version = terms.Version,
+                Version = header.Version,
                 Written = summary.Number,
             };
         channel.After = copy.Marks.Number;

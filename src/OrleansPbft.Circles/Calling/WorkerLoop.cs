@@ -3,7 +3,7 @@ using System.Threading.Channels;
 namespace OrleansPbft.Circles;
 
 /// <summary>Repeats a step while it has work, and otherwise sleeps until it is woken. Thread-safe.</summary>
-internal sealed class Loop
+internal sealed class WorkerLoop
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(500);
 
@@ -14,7 +14,7 @@ internal sealed class Loop
     /// <summary>Runs loops until one of them fails, and then ends the others.</summary>
     /// <param name="onRetrying">Is told of each failure to reach the cluster, after which the step is repeated.</param>
     public static async Task RunAllAsync(
-        (Loop Loop, Func<CancellationToken, Task<bool>> Step)[] loops,
+        (WorkerLoop Loop, Func<CancellationToken, Task<bool>> Step)[] loops,
         Action<Exception>? onRetrying,
         CancellationToken cancellationToken
     )

@@ -1,22 +1,22 @@
 namespace OrleansPbft.Circles;
 
-/// <summary>What the cluster knows of a charter.</summary>
-/// <param name="Previous">The digest of the terms that these renew; zero in version 1.</param>
+/// <summary>The part of a charter that the cluster sees.</summary>
+/// <param name="Previous">The fingerprint of the charter that this one renews; zero in version 1.</param>
 /// <param name="Rest">The digest of all that the cluster does not see, such as the roles and the program.</param>
-internal sealed record Terms(int Version, Digest Previous, int Needed, Signatory[] Signatories, Digest Rest)
-    : IArrayRecord<Terms>
+internal sealed record CharterHeader(int Version, Digest Previous, int Needed, Signatory[] Signatories, Digest Rest)
+    : IArrayRecord<CharterHeader>
 {
     private Digest? _digest;
 
     /// <summary>The charter's fingerprint.</summary>
     public Digest Digest => _digest ??= Digest.Of(this.Encode());
 
-    /// <summary>The id of a circle that these terms found. So nobody can found a circle under the id of another.</summary>
+    /// <summary>The id of a circle that this charter founds. So nobody can found a circle under the id of another.</summary>
     public string FoundedId => Digest.ToHex()[..32];
 
     public IEnumerable<Signatory> Parties => Signatories.Where(static one => one.IsParty);
 
-    public static Terms Map(ref RecordCodec c, Terms? r) =>
+    public static CharterHeader Map(ref RecordCodec c, CharterHeader? r) =>
         new(
             c.Of("version"u8, r?.Version),
             c.OfDigest("previous"u8, r?.Previous),
