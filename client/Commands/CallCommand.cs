@@ -48,7 +48,7 @@ internal static class CallCommand
             var known = await context.DescribeAsync(grains, cancelled);
             if (parse.GetValue(grain) is not { } name)
                 return List(known);
-            var called = Find(known, name, parse.GetValue(method));
+            var called = Find(grains.Client, known, name, parse.GetValue(method));
             var words = parse.GetValue(arguments) ?? [];
             var required = called.Parameters.Count(static parameter => !parameter.IsOptional);
             if (words.Length < required || words.Length > called.Parameters.Length)
@@ -103,11 +103,11 @@ internal static class CallCommand
         return CommandOutput.Done(lines, new { grains = JsonSerializer.SerializeToNode(grains, GrainClient.Json) });
     }
 
-    internal static MethodContract Find(GrainContract[] grains, string name, string? method)
+    internal static MethodContract Find(IPbftClient client, GrainContract[] grains, string name, string? method)
     {
         var grain = grains.FirstOrDefault(candidate => candidate.Name == name)
             ?? throw new UsageException(
-                $"There is no grain '{ErrorText.Abridge(name)}'.{Spelling.Question(name, grains.Select(static candidate => candidate.Name))} 'call' alone lists all."
+                $"There is no grain '{ErrorText.Abridge(name)}'.{Spelling.Question(name, grains.Select(static candidate => candidate.Name))} 'call' alone lists all.{CircleView.HintFor(client, grains)}"
             );
         if (method is null)
             throw new UsageException(

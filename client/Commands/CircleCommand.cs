@@ -32,6 +32,7 @@ internal static class CircleCommand
         var needed = command.AddOption<int?>("--needed", "number", "How many parties confirm a call. By default all.");
         var renews = command.AddOption<string?>("--renew", "file", "The charter in force, which this one replaces.");
         var removals = command.AddOption<string[]>("--allow-removal", "name", "Data that the new code may delete.");
+        var extraRoles = command.AddOption<string[]>("--extra-role", "name", "A role that only IsInRole checks.");
         var output = command.AddOption("--out", "file", "The new file.", "charter.json");
         return WithProgram(context, command, (parse, folder) =>
             parse.Has(removals) && !parse.Has(renews)
@@ -42,7 +43,8 @@ internal static class CircleCommand
                     parse.GetValue(needed),
                     FullPath(parse.GetValue(renews)),
                     parse.GetValue(removals) ?? [],
-                    Path.GetFullPath(parse.GetRequiredValue(output))
+                    Path.GetFullPath(parse.GetRequiredValue(output)),
+                    parse.GetValue(extraRoles)
                 )
         );
     }

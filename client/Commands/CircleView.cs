@@ -25,6 +25,12 @@ internal static class CircleView
             yield return Screen.Cell(finding.Cause, Screen.Warning);
     }
 
+    /// <summary>Says where else an unknown grain type may be; empty if the cluster has no circles.</summary>
+    public static string HintFor(IPbftClient client, GrainContract[] known) =>
+        client is CircleHostClient ? " If it is public, leave out --circle."
+        : Array.Exists(known, static grain => grain.Name == "Circle") ? " If it is private, add --circle."
+        : "";
+
     public static string Summarize(CircleStatusDocument circle) =>
         $"Batches settled: {circle.Settled:N0}, waiting: {circle.Waiting:N0}. Each needs {circle.Needed} of {circle.Parties.Length} parties.";
 }

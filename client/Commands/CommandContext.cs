@@ -75,10 +75,10 @@ internal sealed class CommandContext(ConsoleSession session, ConsoleIo io)
     /// <exception cref="PbftOperationException">The command reads a grain type that the cluster lacks.</exception>
     public async Task<GrainClient> ConnectToGrainsAsync(ParseResult parse, CancellationToken cancellationToken)
     {
-        if (Options.CircleOf(parse) is { } folder)
-            return new(await session.ConnectToHostAsync(folder, cancellationToken));
-        var client = await ConnectAsync(parse, cancellationToken);
-        if (!client.Cluster.Services.Contains(GrainCall.Service))
+        IPbftClient client = Options.CircleOf(parse) is { } folder
+            ? await session.ConnectToHostAsync(folder, cancellationToken)
+            : await ConnectAsync(parse, cancellationToken);
+        if (client.Cluster?.Services.Contains(GrainCall.Service) == false)
             throw new UsageException("This cluster has no replicated grains. See 'pbft docs grains'.");
         var grains = new GrainClient(client);
         if (
@@ -86,9 +86,10 @@ internal sealed class CommandContext(ConsoleSession session, ConsoleIo io)
             parse.CommandResult.Command
                 is { Name: not ("call" or "load"), Arguments: [Argument<string> { Name: "grain" } argument, ..] }
             && parse.GetValue(argument) is { } type
-            && !Array.Exists(await DescribeAsync(grains, cancellationToken), known => known.Name == type)
+            && await DescribeAsync(grains, cancellationToken) is var known
+            && !Array.Exists(known, grain => grain.Name == type)
         )
-            GrainClient.RefuseUnlessStream(type);
+            GrainClient.RefuseUnlessStream(type, CircleView.HintFor(client, known));
         return grains;
     }
 

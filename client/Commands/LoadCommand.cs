@@ -126,7 +126,7 @@ internal static class LoadCommand
                 ? host.Identity.MaxRequestBytes
                 : grains.Client.Cluster!.Options.MaxRequestBytes;
             await context.OnAnsweredAsync();
-            var called = CallCommand.Find(known, load.Grain, load.Method);
+            var called = CallCommand.Find(grains.Client, known, load.Grain, load.Method);
             if (called.IsReadOnly)
                 throw new UsageException($"{load.Grain}.{load.Method} is read-only, so it can load nothing.");
             if (called.TakesSealed && sealFor(parse) is [])

@@ -22,6 +22,8 @@ internal sealed class CircleCaller(CircleChannel channel, Func<CharterHeader, Se
     private readonly List<Batch> _admitted = [];
     private readonly List<Batch> _sending = [];
     private int _requestLimit = MaxRequests;
+    private long _arrived; // the number of the newest call
+    private long _sealable; // the number of the newest call that may be sealed
     private Exception? _lastFailure;
     private bool _isClosed;
 
@@ -33,6 +35,9 @@ internal sealed class CircleCaller(CircleChannel channel, Func<CharterHeader, Se
 
     /// <summary>Says why this participant cannot submit now; null if it can.</summary>
     public Func<string?> FindProblem { get; init; } = static () => null;
+
+    /// <summary>True to seal a call only by a view that was read after the call began, because a renewal can come unannounced.</summary>
+    public bool ReadsBeforeSealing { get; init; }
 
     public bool IsWaiting
     {
@@ -67,7 +72,7 @@ internal sealed class CircleCaller(CircleChannel channel, Func<CharterHeader, Se
                     TimeSpan.FromSeconds(1),
                     mayHaveExecuted: false
                 );
-            node = _queue.AddLast(pending);
+            (pending.Number, node) = (++_arrived, _queue.AddLast(pending));
         }
 
         Sending.Wake();
@@ -104,11 +109,13 @@ internal sealed class CircleCaller(CircleChannel channel, Func<CharterHeader, Se
     {
         try
         {
-            if (
-                !IsWaiting
-                || FindProblem() is not null
-                || (channel.View ?? await channel.ReadViewAsync(cancellationToken)) is not { State: var state }
-            )
+            if (!IsWaiting || FindProblem() is not null)
+                return false;
+            var arrived = Interlocked.Read(ref _arrived);
+            if (ReadsBeforeSealing && _sealable < arrived)
+                await channel.ReadViewAsync(cancellationToken);
+            _sealable = arrived;
+            if (channel.View is not { State: var state })
                 return false;
             var batches = Take(state);
             await Task.WhenAll(batches.Select(SendAsync));
@@ -228,7 +235,7 @@ internal sealed class CircleCaller(CircleChannel channel, Func<CharterHeader, Se
 
         List<Pending> taken = [];
         var (bytes, operations) = (0, 0);
-        while (_queue.First?.Value is { } next && taken.Count < _requestLimit)
+        while (_queue.First?.Value is { } next && next.Number <= _sealable && taken.Count < _requestLimit)
         {
             (bytes, operations) = (bytes + next.Size, operations + next.Request.Operations.Length);
             if (taken.Count > 0 && (bytes > SharedBytes || operations > PrivateRequest.MaxOperations))
@@ -379,6 +386,8 @@ internal sealed class CircleCaller(CircleChannel channel, Func<CharterHeader, Se
         public PrivateRequest Request { get; set; }
 
         public int Size { get; }
+
+        public long Number { get; set; }
 
         /// <summary>True while the request may run, or may have run.</summary>
         public bool IsSent { get; set; }

@@ -28,8 +28,6 @@ internal sealed class CircleChannel(IPbftClient cluster, string circle)
     /// <summary>A view brings the calls of the entries after this.</summary>
     public long CallsAfter { get; set; } = long.MaxValue;
 
-    public void ForgetView() => _view = null;
-
     public TimeSpan SubmitTook { get; private set; }
 
     public Signed Sign<T>(CircleKeys keys, CharterHeader header, T message)

@@ -10,10 +10,8 @@ namespace OrleansPbft;
 /// </example>
 public sealed class CircleGuest : IAsyncDisposable, ICircleEndpoint
 {
-    private readonly CircleCaller _caller;
     private readonly WorkerLoop _watching = new();
     private readonly CancellationTokenSource _ending = new();
-    private readonly Lock _gate = new();
     private volatile Seat _seat;
     private Task _running = Task.CompletedTask;
 
@@ -24,24 +22,22 @@ public sealed class CircleGuest : IAsyncDisposable, ICircleEndpoint
         ArgumentNullException.ThrowIfNull(keys);
         _seat = Seat.Of(charter, keys);
         Channel = new(cluster, charter.Circle);
-        _caller = new(
-            Channel,
-            header => header.Digest == _seat.Charter.Header.Digest ? _seat : null,
-            time ?? TimeProvider.System
-        );
-        _caller.Admitted += _watching.Wake;
-        Channel.Changed += () =>
+        time ??= TimeProvider.System;
+        Caller = new(Channel, header => header.Digest == _seat.Charter.Header.Digest ? _seat : null, time)
         {
-            if (Channel.View is not null)
-                _caller.Sending.Wake();
+            ReadsBeforeSealing = true,
         };
-        Client = new CircleClient(this, _seat.Name, time ?? TimeProvider.System);
+        Caller.Admitted += _watching.Wake;
+        Channel.Changed += Caller.Sending.Wake;
+        Client = new CircleClient(this, _seat.Name, time);
     }
 
     /// <summary>The client for private grains.</summary>
     public IPbftClient Client { get; }
 
     internal CircleChannel Channel { get; }
+
+    internal CircleCaller Caller { get; }
 
     internal TimeSpan Timeout { get; init; } = TimeSpan.FromSeconds(10);
 
@@ -60,7 +56,7 @@ public sealed class CircleGuest : IAsyncDisposable, ICircleEndpoint
     public async ValueTask DisposeAsync()
     {
         await _ending.CancelAsync().ConfigureAwait(false);
-        _caller.Close();
+        Caller.Close();
         try
         {
             await _running.ConfigureAwait(false);
@@ -73,15 +69,9 @@ public sealed class CircleGuest : IAsyncDisposable, ICircleEndpoint
 
     Task<BundleAnswer> ICircleEndpoint.SubmitAsync(Bytes[] operations, CancellationToken cancellationToken)
     {
-        lock (_gate)
-        {
-            // An idle guest watches nothing. After a renewal, a former party could read what it seals by its old view.
-            if (!_caller.IsWaiting)
-                Channel.ForgetView();
-            var answer = _caller.SubmitAsync(operations, Timeout, cancellationToken);
-            _watching.Wake();
-            return answer;
-        }
+        var answer = Caller.SubmitAsync(operations, Timeout, cancellationToken);
+        _watching.Wake();
+        return answer;
     }
 
     Task<BundleAnswer> ICircleEndpoint.QueryAsync(Bytes[] operations, CancellationToken cancellationToken) =>
@@ -94,31 +84,31 @@ public sealed class CircleGuest : IAsyncDisposable, ICircleEndpoint
     internal void Accept(Charter next, CircleKeys? keys = null)
     {
         _seat = Seat.Of(next, keys ?? _seat.Keys);
-        _caller.Sending.Wake();
+        Caller.Sending.Wake();
     }
 
     /// <summary>Does one round of what <see cref="RunAsync"/> does, without waiting. Returns true if anything has happened.</summary>
     internal async Task<bool> StepAsync(CancellationToken cancellationToken = default)
     {
-        if (!_caller.IsWaiting)
+        if (!Caller.IsWaiting)
             return false;
         var view = await Channel.ReadViewAsync(cancellationToken);
-        return await _caller.CollectAsync(view?.Head.Number ?? 0, cancellationToken)
-            | await _caller.SendAsync(cancellationToken);
+        return await Caller.CollectAsync(view?.Head.Number ?? 0, cancellationToken)
+            | await Caller.SendAsync(cancellationToken);
     }
 
     internal Task RunAsync(CancellationToken cancellationToken) =>
         WorkerLoop.RunAllAsync(
-            [(_caller.Sending, _caller.SendAsync), (_watching, WatchAsync)],
+            [(Caller.Sending, Caller.SendAsync), (_watching, WatchAsync)],
             onRetrying: null,
             cancellationToken
         );
 
     private async Task<bool> WatchAsync(CancellationToken cancellationToken)
     {
-        if (await _caller.CollectAsync(Channel.View?.Head.Number ?? 0, cancellationToken))
+        if (await Caller.CollectAsync(Channel.View?.Head.Number ?? 0, cancellationToken))
             return true;
-        if (!_caller.IsWaiting)
+        if (!Caller.IsWaiting)
             return false;
         await Channel.WatchAsync(cancellationToken);
         return true;

@@ -124,6 +124,9 @@ public sealed class Charter
     /// <summary>The charter as JSON. It shows the names and the roles, but no secret.</summary>
     public override string ToString() => JsonSerializer.Serialize(_document, Indented) + "\n";
 
+    internal string DescribeOtherProgram(string program) =>
+        $"Version {Version} of the charter names the program {Program}, but this host runs {program}. Start the drafter's build, or renew the charter.";
+
     /// <summary>Opens a participant's secrets; null if the charter does not have these keys.</summary>
     /// <exception cref="InvalidDataException">The drafter has sealed something else.</exception>
     internal Seat? Open(CircleKeys keys)

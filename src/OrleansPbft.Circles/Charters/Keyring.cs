@@ -43,6 +43,15 @@ internal sealed record Keyring(
 
     public Seat? SeatIn(CharterHeader? header) => Seats.FindLast(seat => seat.Charter.Header.Digest == header?.Digest);
 
+    /// <summary>Says why calls must wait while a charter is in force; null if they need not.</summary>
+    /// <remarks>The cluster keeps even a submission that it refuses, and any view may be older than the renewal.</remarks>
+    public string? FindHold(CharterHeader? inForce) =>
+        Charters.OrderBy(static one => one.Version).Last().Header is var newest
+        && inForce?.Version < newest.Version
+        && inForce.Parties.FirstOrDefault(party => !newest.IsParty(party.Key)) is { } removed
+            ? $"This host's calls wait for version {newest.Version} of the charter, because the old keys of {removed.Name} could read them."
+            : null;
+
     /// <summary>Of several drafts of a renewal, the one that was accepted last.</summary>
     public Charter? SuccessorOf(CharterHeader header) => Charters.FindLast(one => one.Header.Previous == header.Digest);
 }

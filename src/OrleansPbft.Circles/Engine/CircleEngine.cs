@@ -65,11 +65,7 @@ internal sealed class CircleEngine : ICircleEndpoint, IDisposable
         copy.NoteCrash();
         Channel = new(cluster, charter.Circle) { After = copy.Marks.Number, CallsAfter = 0 };
         _confirmer = new(Channel, _time);
-        // A former party can read what is sealed under an earlier charter, and the executor may not have seen the view yet.
-        _caller = new(Channel, header => header.Version < copy.Marks.Version ? null : _keyring.SeatIn(header), _time)
-        {
-            FindProblem = () => Executor.Obstacle,
-        };
+        _caller = new(Channel, FindSeat, _time) { FindProblem = () => Executor.Obstacle ?? Hold };
         _caller.Admitted += _executing.Wake;
         Channel.Changed += () =>
             Array.ForEach([_executing, _caller.Sending, _confirmer.Sending], static loop => loop.Wake());
@@ -102,11 +98,14 @@ internal sealed class CircleEngine : ICircleEndpoint, IDisposable
         Executor.Status with
         {
             Problem = Executor.Status.Problem
+                ?? Hold
                 ?? (_lastFailure is { } failure && _time.GetUtcNow() - failure.At < Timeout ? failure.Message : null),
             Queue = QueueStatus.Of(Channel.View),
         };
 
     private string Name => _keyring.Seats[0].Name;
+
+    private string? Hold => _keyring.FindHold(Channel.View?.State.Charter);
 
     private EntryExecutor Executor => LazyInitializer.EnsureInitialized(ref field, () => new(
                 Channel,
@@ -207,6 +206,10 @@ internal sealed class CircleEngine : ICircleEndpoint, IDisposable
         cancellationToken.ThrowIfCancellationRequested();
     }
 
+    /// <summary>A former party can read what is sealed under an earlier charter, and the executor may not have seen the view yet.</summary>
+    private Seat? FindSeat(CharterHeader header) =>
+        header.Version < _copy.Marks.Version || _keyring.FindHold(header) is not null ? null : _keyring.SeatIn(header);
+
     private async Task<BundleAnswer> ReadAsync(PendingRead read, CancellationToken cancellationToken)
     {
         _reads.Enqueue(read);
@@ -272,7 +275,11 @@ internal sealed class CircleEngine : ICircleEndpoint, IDisposable
     {
         if (
             Executor is
-            { IsCurrent: false, Status: { State: HostState.Stopped or HostState.RolledBack, Problem: var problem } }
+            {
+                IsCurrent: false,
+                Status:
+                { State: HostState.Stopped or HostState.WrongBuild or HostState.RolledBack, Problem: var problem }
+            }
         )
             return read.TrySetException(new PbftRefusedException(503, "circle-stopped", problem!));
         if (read.Task.IsCompleted || !Executor.IsCurrent)

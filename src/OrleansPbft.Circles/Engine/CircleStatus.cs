@@ -15,6 +15,9 @@ internal enum HostState
     /// <summary>The host confirms nothing until its operator has solved the <see cref="CircleStatus.Problem"/>.</summary>
     Stopped,
 
+    /// <summary>Neither the charter in force nor the next names this host's program, so its process ends.</summary>
+    WrongBuild,
+
     /// <summary>The cluster lacks an entry that this host has seen settled.</summary>
     RolledBack,
 }

@@ -161,7 +161,7 @@ internal sealed class EntryExecutor(
                 $"The circle was rolled back: the cluster lacks entry {seen.Number}, which this host has seen settled. It has {view?.Head.Number ?? 0} entries. If the members have recovered the cluster, accept the rollback. Until then, this host answers reads from its own copy."
                     + (
                         isOfOlderCharter
-                            ? " The circle is back at an earlier charter, whose parties could then read new calls."
+                            ? " The circle is back at an earlier charter, so its renewal must then be repeated."
                             : ""
                     )
             );
@@ -203,8 +203,10 @@ internal sealed class EntryExecutor(
             Report(HostState.Running, refusal);
         else if (next is not null && refusal is null)
             Report(HostState.Renewing, $"The charter {next.Fingerprint} waits for the approval of the other parties.");
+        else if (next?.Program == program)
+            Report(HostState.Stopped, refusal);
         else
-            Report(HostState.Stopped, refusal ?? OtherProgram(seat!.Charter));
+            Report(HostState.WrongBuild, refusal ?? seat!.Charter.DescribeOtherProgram(program));
 
         if (canRun && view.State.Next is null && !await TryRunAsync(view, seat!, cancellationToken))
             return false;
@@ -276,7 +278,8 @@ internal sealed class EntryExecutor(
         if (_rows is not null && !isAncestor)
             SetAside();
         var restored = SettledRows.CreateBeside(copy, _rows);
-        Report(0);
+        if (view.Head.Number > 0)
+            Report(0);
         if (!await loader.TryRestoreAsync(restored, Report))
             return false;
         restored.Save(replacesOthers: true);
@@ -300,7 +303,7 @@ internal sealed class EntryExecutor(
         {
             var problem =
                 nextSeat?.Cipher is null ? null // a party that leaves runs no new code
-                : next.Program != program ? OtherProgram(next)
+                : next.Program != program ? next.DescribeOtherProgram(program)
                 : seat?.Charter.Program == program ? null
                 : Renewal.Check(_rows!, classes, next);
             _checked = (next, keyring, problem);
@@ -436,9 +439,6 @@ internal sealed class EntryExecutor(
         channel.After = copy.Marks.Number;
         _status = _status with { Settled = head.Number, Rows = _rows.Buffer.Count };
     }
-
-    private string OtherProgram(Charter charter) =>
-        $"The charter {charter.Fingerprint} names the program {charter.Program}, but this host runs {program}. Start that program, or renew the charter.";
 
     private void Report(HostState state, string? problem) =>
         _status = _status with { State = state, Problem = problem };

@@ -73,19 +73,20 @@ internal sealed class CircleFolder : IDisposable
             ? [.. Directory.GetFiles(Charters, "*.json").Select(Charter.Load).OrderBy(static one => one.Version)]
             : [];
 
+    public Charter? FindPrevious(Charter charter) =>
+        Array.Find(ReadCharters(), old => old.Header.Digest == charter.Header.Previous);
+
     /// <summary>Finds this folder's place in a charter that it can accept; null if it leaves the circle.</summary>
     /// <exception cref="InvalidDataException">It is the charter of another circle, or of other participants.</exception>
     public CircleParticipant? Check(Charter charter)
     {
-        var accepted = ReadCharters();
-        if (accepted is [var first, ..] && first.Circle != charter.Circle)
+        if (ReadCharters() is [var first, ..] && first.Circle != charter.Circle)
             throw new InvalidDataException(
                 $"{Location} belongs to the circle {first.Circle}, but this is the charter of {charter.Circle}. Give each circle a folder of its own."
             );
         _ = Newest;
         var self = FindIn(charter.Participants)?.Self;
-        var before = Array.Find(accepted, old => old.Header.Digest == charter.Header.Previous);
-        return (self, FindIn(before?.Participants ?? [])?.Self) switch
+        return (self, FindIn(FindPrevious(charter)?.Participants ?? [])?.Self) switch
         {
             (null, not { IsGuest: false }) => throw new InvalidDataException(
                 $"The charter has no keys of {Location}. Give its drafter your card, and ask for another charter."

@@ -50,8 +50,7 @@ public static class CircleHost
             {
                 CircleTask.Keys keys => CircleTasks.CreateKeys(keys),
                 CircleTask.Draft draft => CircleTasks.Draft(draft, findProgram(builder.Services)),
-                _ => CircleTasks.Accept((CircleTask.Host)task)
-                    ?? await ServeAsync((CircleTask.Host)task, builder, findProgram(builder.Services), stop),
+                _ => await ServeAsync((CircleTask.Host)task, builder, findProgram(builder.Services), stop),
             };
         }
         catch (Exception failure)
@@ -76,6 +75,8 @@ public static class CircleHost
         CancellationToken stop
     )
     {
+        if (CircleTasks.Accept(task, program) is { } refusal)
+            return refusal;
         var options = new PbftClientOptions
         {
             Endpoints = task.Endpoints,
@@ -112,8 +113,8 @@ public static class CircleHost
         var service = host.Services.GetRequiredService<HostService>(); // reports a wrong folder without a stack trace
         await host.StartAsync(stop);
         await host.WaitForShutdownAsync(stop);
-        return service.ExecuteTask?.Exception?.InnerException is { } fatal
-            ? new([$"The host has failed. {fatal.Message}"], Fields: null)
+        return service.Failure is { } fatal
+            ? new([$"The host has failed. {fatal}"], Fields: null)
             : new(["The host has stopped."], new() { ["folder"] = task.Folder });
     }
 }

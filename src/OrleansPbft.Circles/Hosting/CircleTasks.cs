@@ -32,14 +32,20 @@ internal static class CircleTasks
             let file = CardFile.Load(invited.CardFile)
             select new CircleParticipant(file.Name, file.Card, invited.Roles) { IsGuest = invited.IsGuest },
         ];
+        string[] known = [.. program.Roles, .. task.ExtraRoles ?? []];
+        if (participants.SelectMany(static one => one.Roles).Except(known).FirstOrDefault() is { } unknown)
+            throw new ArgumentException(
+                $"No private grain has the role '{unknown}' in an attribute.{Spelling.Question(unknown, known)} If IsInRole checks it, add --extra-role {unknown}."
+            );
+        var previous = task.Renews is null ? null : Charter.Load(task.Renews);
         var own = folder.FindIn(participants)?.Keys ?? folder.Newest;
-        var charter = task.Renews is null
+        var charter = previous is null
             ? Charter.Draft(own, participants, program.Identity, task.Needed)
-            : Renew(Charter.Load(task.Renews));
+            : Renew(previous);
         charter.Save(task.Output);
         return new(
             [
-                .. Describe(charter),
+                .. Describe(charter, previous),
                 $"Give {task.Output} to all participants. Compare the fingerprint with each of them, by another channel. Then each runs 'pbft grains circle host' with --charter and --fingerprint.",
             ],
             new()
@@ -66,7 +72,7 @@ internal static class CircleTasks
 
     /// <summary>Accepts the task's charter if it has the fingerprint that the operator has compared.</summary>
     /// <returns>The refusal; null if the host can start.</returns>
-    public static CircleTaskResult? Accept(CircleTask.Host task)
+    public static CircleTaskResult? Accept(CircleTask.Host task, PrivateProgram program)
     {
         if (task.Charter is null)
             return null;
@@ -77,7 +83,7 @@ internal static class CircleTasks
         if (task.Fingerprint is null)
             return new(
                 [
-                    .. Describe(charter),
+                    .. Describe(charter, folder.FindPrevious(charter)),
                     self is null ? "With this charter, you leave the circle." : $"Your keys are those of {self.Name}.",
                     "Nothing was accepted. If you agree, and each party has told you the same fingerprint, add --fingerprint.",
                 ],
@@ -90,16 +96,21 @@ internal static class CircleTasks
                 ],
                 null
             );
+        if (self is { IsGuest: false } && charter.Program != program.Identity)
+            return new([charter.DescribeOtherProgram(program.Identity), "Nothing was accepted."], null);
         folder.Accept(charter);
         return null;
     }
 
-    private static string[] Describe(Charter charter) =>
+    private static string[] Describe(Charter charter, Charter? previous) =>
         [
             $"circle {charter.Circle}, version {charter.Version}; confirmations for each call: {charter.Needed}",
             .. charter.Participants.Select(static one =>
                 $"  {(one.IsGuest ? "guest" : "party")} {one.Name}, roles: {string.Join(", ", one.Roles.DefaultIfEmpty("none"))}"
             ),
+            .. from old in previous?.Participants ?? []
+            where !charter.Participants.Any(one => one.Name == old.Name)
+            select $"  removes the {(old.IsGuest ? "guest" : "party")} {old.Name}",
             .. charter
                 .Removals.Names.Order(StringComparer.Ordinal)
                 .Select(static name => $"  allows the removal {name}"),

@@ -15,6 +15,7 @@ internal sealed partial class HostService : BackgroundService, IGrainServiceObse
 
     private readonly Stack<IDisposable> _owned = [];
     private readonly IPbftClient _cluster;
+    private readonly IHostApplicationLifetime _lifetime;
     private readonly ILogger _log;
     private readonly Charter _charter;
     private readonly string _name;
@@ -27,7 +28,7 @@ internal sealed partial class HostService : BackgroundService, IGrainServiceObse
     /// <exception cref="IOException">Another host uses the folder.</exception>
     public HostService(string path, IPbftClient cluster, PrivateProgram program, IServiceProvider services)
     {
-        _cluster = cluster;
+        (_cluster, _lifetime) = (cluster, services.GetRequiredService<IHostApplicationLifetime>());
         _log = new EscapingLogger(services.GetRequiredService<ILoggerFactory>().CreateLogger("OrleansPbft.Circles"));
         try
         {
@@ -93,6 +94,13 @@ internal sealed partial class HostService : BackgroundService, IGrainServiceObse
 
     public IPbftClient Client { get; }
 
+    /// <summary>Why the host has ended by itself; null if it has not.</summary>
+    public string? Failure
+    {
+        get => field ?? ExecuteTask?.Exception?.InnerException?.Message;
+        private set;
+    }
+
     public override async Task StartAsync(CancellationToken cancellationToken)
     {
         await base.StartAsync(cancellationToken);
@@ -135,6 +143,13 @@ internal sealed partial class HostService : BackgroundService, IGrainServiceObse
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (_engine?.Status is not { State: not HostState.Starting } status)
                 continue;
+            if (status.State == HostState.WrongBuild)
+            {
+                Failure = status.Problem;
+                _lifetime.StopApplication();
+                break;
+            }
+
             var findings = CircleFindings.Of(Describe(status.Queue));
             foreach (var finding in findings.Where(finding => !logged.Contains(finding.Cause)))
                 LogFinding(_log, finding.Cause, finding.Remedy);

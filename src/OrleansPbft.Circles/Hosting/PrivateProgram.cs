@@ -24,6 +24,14 @@ internal sealed class PrivateProgram(IServiceCollection services, Type[] classes
             )
             .ToHex();
 
+    /// <summary>The roles that the classes' attributes name.</summary>
+    public IEnumerable<string> Roles =>
+        from grain in GrainClassCheck.Run(classes, container: null).Classes
+        let readers = grain.ReadersOf(GrainData.None).Select(static rule => AllowReadAttribute.SplitRoles(rule.Roles))
+        from roles in grain.Methods.SelectMany(static method => method.Rule.Roles).Concat(readers)
+        from role in roles
+        select role;
+
     /// <summary>Finds the private classes as a silo finds the public ones: in the program and all its references.</summary>
     /// <exception cref="InvalidDataException">There is none.</exception>
     public static PrivateProgram Find(IServiceCollection services)

@@ -24,7 +24,8 @@ internal abstract record CircleTask(string Folder)
         int? Needed,
         string? Renews,
         string[] Removals,
-        string Output
+        string Output,
+        string[]? ExtraRoles = null
     ) : CircleTask(Folder);
 
     internal sealed record Invitation(string CardFile, string[] Roles, bool IsGuest);

@@ -62,12 +62,12 @@ internal sealed class GrainClient(IPbftClient client)
     /// Refuses a read of a type that the cluster lacks, as the replicas would. The type may be private, and they must not
     /// see its keys.
     /// </summary>
-    public static void RefuseUnlessStream(string unknown)
+    public static void RefuseUnlessStream(string unknown, string hint = "")
     {
         if (!unknown.StartsWith('~'))
             throw new PbftOperationException(
                 ExecutionStatus.Rejected,
-                $"There is no grain {ErrorText.Abridge(unknown)}."
+                $"There is no grain {ErrorText.Abridge(unknown)}.{hint}"
             );
     }
 

@@ -10,6 +10,24 @@ public sealed class CircleCopyTests : IDisposable
 
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
+    [Fact]
+    public async Task A_host_reports_a_restore_only_if_its_circle_has_settled_something()
+    {
+        using var circle = new TestCircle();
+        HashSet<HostState> states = [];
+        var link = new CircleLink(circle.Cluster)
+        {
+            BeforeRows = () => Task.FromResult(states.Add(circle.Alpha.Status.State)),
+        };
+
+        await circle.RunAsync(circle.Start("alpha", link: link).Client.GetGrain<IAgreement>("a").Charge(1));
+        Assert.Equal([HostState.Starting], states);
+
+        circle.Start("alpha", CircleCopy.InMemory(), link: link);
+        await circle.SettleAsync();
+        Assert.Contains(HostState.Restoring, states);
+    }
+
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
     [Fact]

@@ -32,14 +32,14 @@ public sealed class CircleRenewalTests
 
         circle.Alpha.Accept(next, newKeys);
         var gamma = circle.Start("gamma", charter: next);
-        Assert.Equal(3, await circle.RunAsync(agreement.Charge(2))); // beta has not approved yet
-        Assert.Equal(HostState.Renewing, gamma.Status.State);
-        var displaced = agreement.Charge(4);
+        Assert.Equal(3, await circle.RunAsync(circle.Beta.Client.GetGrain<IAgreement>("a").Charge(2)));
+        Assert.Equal(HostState.Renewing, gamma.Status.State); // beta has not approved yet
+        var held = agreement.Charge(4);
         while (await circle.Alpha.StepAsync(Cancelled)) { }
         circle.Beta.Accept(next);
         circle.Guest.Accept(next);
 
-        Assert.Equal(7, await circle.RunAsync(displaced));
+        Assert.Equal(7, await circle.RunAsync(held));
         Assert.Equal(1, await circle.RunAsync(agreement.WithCallId("first").Charge(1)));
         Assert.Equal(15, await circle.RunAsync(gamma.Client.GetGrain<IAgreement>("a").Charge(8)));
         Assert.Equal(15, await circle.RunAsync(circle.Guest.Client.GetGrain<IAgreement>("a").Total()));
@@ -55,18 +55,72 @@ public sealed class CircleRenewalTests
     }
 
     [Fact]
-    public async Task A_guest_seals_nothing_under_a_charter_that_was_replaced_while_it_was_idle()
+    public async Task Calls_go_on_until_a_renewal_that_removes_no_keys_and_run_after_it_if_it_displaces_them()
+    {
+        using var circle = new TestCircle();
+        var agreement = circle.Alpha.Client.GetGrain<IAgreement>("a");
+        var all = circle.Participants("alpha", "beta", "gamma");
+        var next = circle.Charter.Renew(circle.KeysOf("alpha"), all, TestCircle.Program);
+        circle.Alpha.Accept(next);
+        circle.Start("gamma", charter: next);
+        Assert.Equal(2, await circle.RunAsync(agreement.Charge(2)));
+
+        var displaced = agreement.Charge(4);
+        while (await circle.Alpha.StepAsync(Cancelled)) { }
+        Assert.Equal(1, circle.Alpha.Status.Queue!.Waiting);
+        circle.Beta.Accept(next);
+
+        Assert.Equal(6, await circle.RunAsync(displaced));
+        Assert.Equal(next.Fingerprint, circle.Alpha.Status.Queue!.Fingerprint);
+    }
+
+    [Theory]
+    [InlineData("alpha", "beta")]
+    [InlineData("alpha")]
+    public async Task A_host_seals_nothing_for_keys_that_its_next_charter_removes(params string[] parties)
+    {
+        using var circle = new TestCircle();
+        using var newKeys = CircleKeys.Create();
+        var link = new CircleLink(circle.Cluster);
+        var host = circle.Start("alpha", link: link);
+        var all = Array.ConvertAll(circle.Participants(parties), one =>
+            one.Name == "beta" ? one with { Card = newKeys.Card } : one
+        );
+        var next = circle.Charter.Renew(circle.KeysOf("alpha"), all, TestCircle.Program);
+        host.Accept(next);
+        await circle.SettleAsync();
+        Assert.Contains("the old keys of beta could read them", host.Status.Problem);
+
+        // The last approval begins the renewal, and this host's view does not show it.
+        circle.Beta.Accept(next, newKeys);
+        while (await circle.Beta.StepAsync(Cancelled)) { }
+        Assert.Equal((true, false), (IsRenewing(circle.Beta), IsRenewing(host)));
+        var call = host.Client.GetGrain<IAgreement>("a").Charge(1);
+        await host.StepAsync(Cancelled);
+
+        Assert.Equal(0, link.Submissions);
+        Assert.Equal(1, await circle.RunAsync(call));
+        Assert.Equal((1, null), (link.Submissions, host.Status.Problem));
+
+        static bool IsRenewing(CircleEngine engine) => engine.Channel.View!.State.Next is not null;
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_guest_seals_nothing_under_a_charter_that_was_replaced_before_its_call(bool isBusy)
     {
         using var circle = new TestCircle();
         var link = new CircleLink(circle.Cluster);
         var guest = new CircleGuest(link, circle.Charter, circle.KeysOf("regulator"), circle.Time);
+        await circle.SettleAsync();
         var first = guest.Client.GetGrain<IAgreement>("a").Total();
-        await StepAsync(first).InTime();
+        await (isBusy ? guest.StepAsync(Cancelled) : StepAsync(first).InTime());
         await RemoveBetaAsync(circle);
 
         // The loop that sends does not wait for the one that watches.
         _ = guest.Client.GetGrain<IAgreement>("a").Total();
-        Assert.Null(guest.Channel.View);
+        await guest.Caller.SendAsync(Cancelled);
         await guest.StepAsync(Cancelled);
 
         Assert.Equal(1, link.Submissions);
@@ -99,7 +153,29 @@ public sealed class CircleRenewalTests
         await circle.SettleAsync();
 
         Assert.Equal((0, HostState.RolledBack), (link.Submissions, host.Status.State));
-        Assert.Contains("whose parties could then read new calls", host.Status.Problem);
+        Assert.Contains("back at an earlier charter", host.Status.Problem);
+    }
+
+    [Fact]
+    public async Task After_a_rollback_to_an_earlier_charter_calls_wait_until_the_renewal_is_repeated()
+    {
+        using var circle = new TestCircle();
+        var link = new CircleLink(circle.Cluster);
+        var host = circle.Start("alpha", link: link);
+        await circle.SettleAsync();
+        var backup = circle.Cluster.Export();
+        var next = await RemoveBetaAsync(circle);
+        circle.Cluster.Import(backup);
+        circle.Start("beta", CircleCopy.InMemory());
+        await circle.SettleAsync();
+        host.AcceptRollback();
+
+        var call = host.Client.GetGrain<IAgreement>("a").Charge(1);
+        await circle.SettleAsync();
+
+        Assert.Equal((0, HostState.Running), (link.Submissions, host.Status.State));
+        circle.Beta.Accept(next);
+        Assert.Equal(1, await circle.RunAsync(call));
     }
 
     [Fact]
@@ -175,9 +251,11 @@ public sealed class CircleRenewalTests
         var host = circle.Start("alpha", program: "second", grains: [typeof(FineMeter)]);
         await circle.SettleAsync();
         Assert.Contains("but this host runs second", host.Status.Problem);
+        Assert.Equal(HostState.WrongBuild, host.Status.State);
         host.Accept(circle.Charter.Renew(keys, all, "second"));
         await circle.SettleAsync();
         Assert.Contains("field:Meter.0", host.Status.Problem);
+        Assert.Equal(HostState.Stopped, host.Status.State);
         var next = circle.Charter.Renew(keys, all, "second", removals: ["field:Meter.0", "hide-past:field:Meter.0"]);
         host.Accept(next);
         circle.Start("beta", charter: next, program: "second", grains: [typeof(FineMeter)]);

@@ -72,6 +72,8 @@ public sealed class CircleHostTests : IAsyncLifetime
         if (!OperatingSystem.IsWindows())
             Assert.Equal((UnixFileMode)0b111_000_000, File.GetUnixFileMode(_rig.PathOf("alpha", "run")));
         await RefusesPlainClientsAsync();
+        await HintsAtTheOtherSideAsync();
+        await EndsWithAnotherBuildAsync();
     }
 
     [Fact, Trait("Category", "Nightly")]
@@ -213,6 +215,35 @@ public sealed class CircleHostTests : IAsyncLifetime
         }
 
         Assert.Contains("No host", (await _rig.AsAsync("beta", "status")).Errors, StringComparison.Ordinal);
+    }
+
+    private async Task HintsAtTheOtherSideAsync()
+    {
+        foreach (
+            var command in (string[][])
+                [
+                    ["call"],
+                    ["grains", "state"],
+                ]
+        )
+        {
+            var plain = await ConsoleRun.OfAsync(["--endpoint", $"{_rig.Address}", .. command, "Contract", "may"]);
+            var hosted = await _rig.AsAsync("alpha", [.. command, "Dues", "may"]);
+            Assert.Contains("If it is private, add --circle.", plain.Errors, StringComparison.Ordinal);
+            Assert.Contains("If it is public, leave out --circle.", hosted.Errors, StringComparison.Ordinal);
+        }
+    }
+
+    private async Task EndsWithAnotherBuildAsync()
+    {
+        await _rig.StopHostAsync("beta");
+        CircleTask[] starts = [_rig.HostTask("beta", First, _fingerprint), _rig.HostTask("beta")];
+        foreach (var start in starts)
+        {
+            var refusal = await CircleRig.RunAsync(start, [typeof(Circles.CircleGrain)]).InTime();
+            Assert.Null(refusal.Fields);
+            Assert.Contains("Start the drafter's build", refusal.Lines[0], StringComparison.Ordinal);
+        }
     }
 
     private async Task RefusesPlainClientsAsync()

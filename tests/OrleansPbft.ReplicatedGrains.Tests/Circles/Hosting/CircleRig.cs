@@ -41,8 +41,9 @@ internal sealed class CircleRig : IAsyncDisposable
         });
     }
 
-    public static Task<CircleTaskResult> RunAsync(CircleTask task) =>
-        RunAsync(task, static _ => { }, CancellationToken.None);
+    /// <param name="grains">The program's classes, if it is another build than that of the charters.</param>
+    public static Task<CircleTaskResult> RunAsync(CircleTask task, Type[]? grains = null) =>
+        RunAsync(task, static _ => { }, CancellationToken.None, grains);
 
     /// <summary>Creates the keys that are missing, and lets the first party draft a charter. The regulator is a guest.</summary>
     /// <returns>The fingerprint.</returns>
@@ -138,19 +139,21 @@ internal sealed class CircleRig : IAsyncDisposable
     {
         foreach (var name in _hosts.Keys.ToArray())
             await StopHostAsync(name);
-        await Silo.StopAndDisposeAsync();
+        if (Silo is not null)
+            await Silo.StopAndDisposeAsync();
         _root.Delete(recursive: true);
     }
 
     private static Task<CircleTaskResult> RunAsync(
         CircleTask task,
         Action<IServiceCollection> add,
-        CancellationToken stop
+        CancellationToken stop,
+        Type[]? grains = null
     )
     {
         var builder = Host.CreateEmptyApplicationBuilder(settings: null);
         add(builder.Services);
-        return CircleHost.RunAsync(task, builder, static services => new(services, [typeof(Contract)]), stop);
+        return CircleHost.RunAsync(task, builder, services => new(services, grains ?? [typeof(Contract)]), stop);
     }
 
     private sealed class Started()
