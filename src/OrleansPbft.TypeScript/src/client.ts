@@ -170,11 +170,24 @@ export class SigningClient<Api extends Grains = Grains> {
     return this.#options;
   }
 
+  get #mayHaveSecrets(): boolean {
+    const version = this.#options.cluster.newest.settings.get('option:FormatVersion');
+    return this.hasSealer || Number(version) >= sealingFormatVersion;
+  }
+
+  /**
+   * Throws unless the cluster has a grain type. It may be private, and the ledger would keep its keys and methods.
+   * @internal
+   */
+  async requireGrain(grain: string, options: SendOptions): Promise<void> {
+    if (this.#mayHaveSecrets && grain !== '' && !grain.startsWith('~')) await this.#schemaOf([grain, null], options);
+  }
+
   /**
    * Reads what a call needs. The errors must not pass for the outcome of that call.
    * @internal
    */
-  async readAhead(call: string, args: string[], options: SendOptions): Promise<unknown> {
+  async readAhead(call: string, args: (string | null)[], options: SendOptions): Promise<unknown> {
     const { value } = await this.#read(builtIn(call, ...args), options).catch((cause: unknown) => {
       if (cause instanceof CallFailedError) throw new SealingError(`${cause.message} Nothing was sent.`, { cause });
       throw cause instanceof OutcomeUnknownError
@@ -315,8 +328,8 @@ export class SigningClient<Api extends Grains = Grains> {
       throw new RangeError(`A call's id is a string of 1 to ${maxCallIdLength} characters.`);
     const { cluster, signer, lifetimeSeconds } = this.#options;
     const copy = copyOf(request);
-    if (this.hasSealer || Number(cluster.newest.settings.get('option:FormatVersion')) >= sealingFormatVersion)
-      await this.#refusePlaintext(copy.call, options);
+    await this.requireGrain(grainOf(copy.call), options);
+    if (this.#mayHaveSecrets) await this.#refusePlaintext(copy.call, options);
     const relay = (this.#relayId ??= await this.#fetchRelayId(options));
     const exp = Math.floor(Date.now() / 1000 + lifetimeSeconds);
     const token = await signer.createToken(
@@ -334,18 +347,23 @@ export class SigningClient<Api extends Grains = Grains> {
   async #refusePlaintext({ grain, call, args }: GrainCall, options: SendOptions): Promise<void> {
     if (grain === '' || Object.keys(args as object).length === 0) return;
     const method = `${grain}.${call}`;
-    const read = async () => {
-      const schema = this.#schemas.get(method) ?? String(await this.readAhead('GetSchema', [grain, call], options));
-      this.#schemas.set(method, schema);
-      return schema;
-    };
-    const schema = this.#schemas.get(method) ?? (await this.#readingSchema.run(read, options.signal));
+    const schema = await this.#schemaOf([grain, call], options);
     try {
       refusePlaintext(schema, method, args);
     } catch (refusal) {
       this.#schemas.delete(method); // an upgrade may have added a member
       throw refusal;
     }
+  }
+
+  async #schemaOf(names: (string | null)[], options: SendOptions): Promise<string> {
+    const name = names.join('.');
+    const read = async () => {
+      const schema = this.#schemas.get(name) ?? String(await this.readAhead('GetSchema', names, options));
+      this.#schemas.set(name, schema);
+      return schema;
+    };
+    return this.#schemas.get(name) ?? this.#readingSchema.run(read, options.signal);
   }
 
   async #fetchRelayId(options: SendOptions): Promise<string> {
@@ -383,6 +401,10 @@ function adviceFor({ read, aud, exp, jti }: Claims, cluster: Cluster): string {
 }
 
 const builtIn = (call: string, ...args: unknown[]): GrainCall => ({ grain: '', key: '', call, args });
+
+/** The type of the grain whose key a call has; empty for none. */
+const grainOf = ({ grain, call, args }: GrainCall) =>
+  grain === '' && (call === 'GetState' || call === readHistory) ? String((args as unknown[])[0]) : grain;
 
 const newCallId = () => base64url.encode(crypto.getRandomValues(new Uint8Array(idBytes)));
 

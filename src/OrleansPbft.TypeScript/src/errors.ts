@@ -19,7 +19,7 @@ export class RetiredKeysError extends PbftError {
   override readonly name = 'RetiredKeysError';
 }
 
-/** A value could not be sealed or opened, or a plaintext was refused in place of a sealed value. */
+/** A value could not be sealed or opened, or a plaintext was refused in place of a sealed value or for an unknown grain type. */
 export class SealingError extends PbftError {
   override readonly name = 'SealingError';
 }

@@ -111,6 +111,8 @@ export class FileUpload {
   ): Promise<string> {
     if (content instanceof Blob) requireFit(content.size);
     const stream = await openStream(this.#key, this.#header);
+    const path = String(parseObject(fromUtf8(this.#header), 'The upload').grain);
+    await client.requireGrain(path.slice(0, path.indexOf('/')), options);
     const id = await computeId(senderOf(client), this.#header);
     const write = async (previous: Bytes, chunks: Bytes[]) =>
       parseObject(

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { AEAD_AES_256_GCM, CipherSuite, KDF_HKDF_SHA256, KEM_DHKEM_P256_HKDF_SHA256 } from 'hpke';
 import { decodeJwt } from 'jose';
-import { Sealer, SealingError, SealingKey } from 'orleanspbft';
+import { FileUpload, Sealer, SealingError, SealingKey } from 'orleanspbft';
 import { FakeCluster, returned } from './fake-cluster.js';
 import { answerSealer, createSealingCluster, sealedVectors } from './sealing-cluster.js';
 import { openAll } from './sealing.js';
@@ -128,6 +128,33 @@ test('a client without a sealer refuses a plaintext from FormatVersion 3 on, and
     return [last.status, ...sent.sort()];
   };
 
-  assert.deepEqual(await send('3'), ['rejected', 'Close', 'GetSchema', 'Offer', 'Offer']);
+  assert.deepEqual(await send('3'), ['rejected', 'Close', 'GetSchema', 'GetSchema', 'Offer', 'Offer']);
   assert.deepEqual(await send('2'), ['fulfilled', 'Close', 'Offer', 'Offer', 'Offer']);
+});
+
+test('nothing but its name is sent for a grain type that the cluster lacks, because it may be private', async () => {
+  const [fake, sent] = [new FakeCluster(4, { 'option:FormatVersion': '3' }), [] as unknown[]];
+  const client = await fake.connect((token) => {
+    sent.push(decodeJwt(token).call);
+    return fake.receipt(token, '{"outcome":"failed","message":"There is no grain Tariff."}');
+  });
+  const tariff = client.grain('Tariff', 'secret');
+  const upload = await FileUpload.createPublic({ grain: 'Tariff', key: 'secret' });
+  const attempts = [
+    () => tariff.call('Approve', { cents: 250 }),
+    () => tariff.call('Close'),
+    () => tariff.sign('Close'),
+    () => tariff.read('Show'),
+    () => tariff.state(),
+    () => tariff.history(),
+    () => upload.send(client, new Blob(['secret'])),
+  ];
+
+  for (const attempt of attempts)
+    assert.equal((await failureOf(SealingError, attempt())).message, 'There is no grain Tariff. Nothing was sent.');
+
+  assert.deepEqual(
+    sent,
+    attempts.map(() => ({ grain: '', key: '', call: 'GetSchema', args: ['Tariff', null] })),
+  );
 });
