@@ -52,10 +52,10 @@ internal sealed partial class CircleGrain
         );
     }
 
-    public Task Wait(long signal)
+    public Task Wait(string participant, long signal)
     {
-        if (_stored is null || signal >= State.Signal)
-            Runtime.Call!.Awaited = [TopicOf(signal)];
+        if (_stored is null || signal >= State.SignalFor(participant))
+            Runtime.Call!.Awaited = [TopicOf(_stored is null ? new("") : State.ConductOf(participant), signal)];
         return Task.CompletedTask;
     }
 
@@ -72,7 +72,7 @@ internal sealed partial class CircleGrain
     }
 
     /// <summary>Each signal has its own topic, so that a replica which lags does not end a poll by catching up.</summary>
-    private string TopicOf(long signal) => $"circle/{Key}/{signal}";
+    private string TopicOf(Conduct one, long signal) => $"circle/{Key}/{signal}/{(one.OwnSignals > 0 ? one.Name : "")}";
 
     /// <param name="after">Negative for the head.</param>
     private QueueView ViewOf(long after)

@@ -71,7 +71,7 @@ internal sealed partial class CircleGrain(
         number = Enqueue(name, body.IdOf(signed.Key), Digest.Of(submission));
         (calls[number], ids[body.IdOf(signed.Key)]) = (submission, number);
         Note(name, static was => was with { Waiting = was.Waiting + 1 });
-        Save();
+        Save(author: name);
         return Answer(AdmissionStatus.Admitted);
 
         Task<byte[]> Answer(AdmissionStatus status) =>
@@ -93,16 +93,21 @@ internal sealed partial class CircleGrain(
             throw Refuse("A vote's build is malformed.");
 
         // A vote replaces the party's earlier one, because a host runs an entry again if its predecessor fails.
-        var slot = SlotAt(number);
+        var (slot, isLone) = (SlotAt(number), State.Last == State.Head.Number + 1);
         if (basis != State.Head.BasisOf(slot) && Array.Exists(CastOn(slot), one => one.Party == name))
             return Reply(after); // but one that was delayed must not replace the one that counts
         ChargeTo(slot.Payer);
-        Store(slot with { Ballots = [.. slot.Ballots.Where(other => other.Party != name), new(name, basis, outcome)] });
+        slot = slot with { Ballots = [.. slot.Ballots.Where(other => other.Party != name), new(name, basis, outcome)] };
+        Store(slot);
         Note(name, was => was with { LastVoted = Math.Max(was.LastVoted, number), Build = build });
         Count();
         // Votes must get through a full state, and the limit of waiting entries bounds them. Rows have no such bound.
         Runtime.Ordered.IsExemptFromQuota = part is [] || State.Head.Number + 1 != number || !TryAccept(part);
-        Save();
+        // The submitter of a lone entry votes last. The others need not hear of that vote before their next read.
+        var missing = State.Voters.Parties.Where(party => !slot.Ballots.Any(one => one.Party == party.Name));
+        _wakes &= !(isLone && name == slot.Entry.Submitter && number == State.Head.Number);
+        _wakes |= isLone && missing.ToArray() is [var last] && last.Name == slot.Entry.Submitter;
+        Save(author: name);
         return Reply(after);
     }
 
@@ -386,10 +391,13 @@ internal sealed partial class CircleGrain(
 
     private void Store(Slot slot) => slots[slot.Number] = slot.Encode();
 
-    private void Save()
+    /// <param name="author">Is not woken, because the answer brings it a view.</param>
+    private void Save(string? author = null)
     {
-        if (_wakes)
-            Runtime.Ordered.Topics.Add(TopicOf(State.Signal));
+        foreach (var one in State.Conduct.Append(new("")).Where(one => _wakes && one.Name != author))
+            Runtime.Ordered.Topics.Add(TopicOf(one, State.SignalFor(one.Name)));
+        if (_wakes && author is not null)
+            Note(author, static was => was with { OwnSignals = was.OwnSignals + 1 });
         State = State with { Version = State.Version + 1, Signal = State.Signal + (_wakes ? 1 : 0) };
         _stored = State.Encode();
     }

@@ -63,7 +63,7 @@ public interface ICircle : IReplicatedGrain, IGrainWithStringKey
     [EditorBrowsable(EditorBrowsableState.Never), ReadOnly]
     Task<byte[]> ReadRows(string after, int half);
 
-    /// <summary>A long poll, which ends when the queue has changed.</summary>
+    /// <summary>A long poll, which ends when another participant has changed the queue.</summary>
     [EditorBrowsable(EditorBrowsableState.Never), ReadOnly]
-    Task Wait(long signal);
+    Task Wait(string participant, long signal);
 }

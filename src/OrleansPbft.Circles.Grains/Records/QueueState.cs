@@ -105,12 +105,14 @@ internal sealed record Ballot(string Party, Digest Basis, Digest Outcome) : IArr
 }
 
 /// <summary>What a participant has done, for limits and for people. The numbers are those of entries.</summary>
+/// <param name="OwnSignals">Its share of <see cref="QueueState.Signal"/>, for which it was not woken.</param>
 internal sealed record Conduct(
     string Name,
     int Waiting = 0,
     long LastVoted = 0,
     long LastDiffered = 0,
-    string Build = ""
+    string Build = "",
+    long OwnSignals = 0
 ) : IArrayRecord<Conduct>
 {
     public static Conduct Map(ref RecordCodec c, Conduct? r) =>
@@ -119,7 +121,8 @@ internal sealed record Conduct(
             c.Of("waiting"u8, r?.Waiting),
             c.Of("lastVoted"u8, r?.LastVoted),
             c.Of("lastDiffered"u8, r?.LastDiffered),
-            c.Of("build"u8, r?.Build)
+            c.Of("build"u8, r?.Build),
+            c.Of("ownSignals"u8, r?.OwnSignals)
         );
 }
 
@@ -151,7 +154,7 @@ internal sealed record QueueState(CharterHeader Charter, Head Head) : IArrayReco
     /// <summary>Counts all writes, so that of two answers the newer is known.</summary>
     public long Version { get; init; }
 
-    /// <summary>Counts the writes that end long polls. A vote that decides nothing is not among them.</summary>
+    /// <summary>Counts the writes that end long polls. Most votes are not among them.</summary>
     public long Signal { get; init; }
 
     /// <summary>The oldest entry that is kept.</summary>
@@ -208,6 +211,8 @@ internal sealed record QueueState(CharterHeader Charter, Head Head) : IArrayReco
         };
 
     public Conduct ConductOf(string name) => Array.Find(Conduct, one => one.Name == name) ?? new(name);
+
+    public long SignalFor(string name) => Signal - ConductOf(name).OwnSignals;
 
     public Digest? ApprovalOf(PublicKey key) => Array.Find(Approvals, one => one.Key == key)?.Next;
 

@@ -76,32 +76,18 @@ internal sealed class CircleCaller(CircleChannel channel, Func<CharterHeader, Se
         }
 
         Sending.Wake();
-        try
-        {
-            return await pending.Task.WaitAsync(timeout, time, cancellationToken).ConfigureAwait(false);
-        }
-        catch (TimeoutException)
-        {
-            Abandon();
-            throw new PbftTimeoutException(
-                $"The circle has not settled the call within {timeout.TotalSeconds:0.#} s. {DescribeDelay()}",
-                pending.IsSent
-            );
-        }
-        catch (OperationCanceledException)
-        {
-            Abandon();
-            throw;
-        }
-
-        void Abandon()
-        {
-            lock (_gate)
-            {
-                pending.TrySetCanceled(CancellationToken.None);
-                node.List?.Remove(node);
-            }
-        }
+        await ((Task)pending.Task)
+            .WaitAsync(timeout, time, cancellationToken)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (pending.Task.IsCompleted || !pending.TrySetCanceled(CancellationToken.None))
+            return await pending.Task.ConfigureAwait(false);
+        lock (_gate)
+            node.List?.Remove(node); // from here on, IsSent cannot become true
+        cancellationToken.ThrowIfCancellationRequested();
+        throw new PbftTimeoutException(
+            $"The circle has not settled the call within {timeout.TotalSeconds:0.#} s. {DescribeDelay()}",
+            pending.IsSent
+        );
     }
 
     /// <summary>Sends the next submissions, or the last ones again. Returns false if there is nothing to send now. One caller at a time.</summary>
@@ -402,16 +388,8 @@ internal sealed class CircleCaller(CircleChannel channel, Func<CharterHeader, Se
         }
     }
 
-    private sealed class Batch(Guid nonce, Seat seat, Pending[] requests, Signed signed)
+    private sealed record Batch(Guid Nonce, Seat Seat, Pending[] Requests, Signed Signed)
     {
-        public Guid Nonce => nonce;
-
-        public Seat Seat => seat;
-
-        public Pending[] Requests => requests;
-
-        public Signed Signed => signed;
-
         public required string Id { get; init; }
 
         public long Number { get; set; }
@@ -420,7 +398,7 @@ internal sealed class CircleCaller(CircleChannel channel, Func<CharterHeader, Se
 
         /// <summary>True if the cluster could have admitted this submission, and have forgotten it.</summary>
         public bool IsBeyondMemoryOf(QueueState state) =>
-            CircleFormats.Decode<Submission>(signed.Body).After is var after
+            CircleFormats.Decode<Submission>(Signed.Body).After is var after
             && (after < state.First - 1 || after > state.Last);
     }
 }

@@ -4,16 +4,17 @@ using static OrleansPbft.Circles.CircleFormats;
 namespace OrleansPbft.Circles;
 
 /// <summary>A participant's only way to the cluster: the methods of its <see cref="ICircle"/>, and the newest view. Thread-safe.</summary>
-internal sealed class CircleChannel(IPbftClient cluster, string circle)
+internal sealed class CircleChannel(IPbftClient cluster, string circle, string participant = "")
 {
-    /// <summary>Votes end no long poll, so while entries wait, the view is read this often to learn who is silent.</summary>
-    private static readonly TimeSpan RefreshInterval = TimeSpan.FromSeconds(1);
+    /// <summary>Most votes end no long poll, so the view is read this often while entries wait.</summary>
+    private static readonly TimeSpan RefreshInterval = TimeSpan.FromMilliseconds(250);
 
     private readonly IPbftClient _grains = cluster.For(GrainCall.Service);
     private readonly ConcurrentDictionary<long, Bytes> _calls = [];
     private readonly Lock _gate = new();
     private volatile QueueView? _view;
     private volatile Task _lastWrite = Task.CompletedTask;
+    private TaskCompletionSource _news = new();
     private (Task Ended, long Signal)? _poll;
 
     /// <summary>Is raised when a view has arrived.</summary>
@@ -28,7 +29,10 @@ internal sealed class CircleChannel(IPbftClient cluster, string circle)
     /// <summary>A view brings the calls of the entries after this.</summary>
     public long CallsAfter { get; set; } = long.MaxValue;
 
-    public TimeSpan SubmitTook { get; private set; }
+    /// <summary>Completes with the next view or wake-up. A write that it starts at once replaces the read after a wake-up.</summary>
+    public Task News => Volatile.Read(ref _news).Task;
+
+    private long Signal => View?.State.SignalFor(participant) ?? 0;
 
     public Signed Sign<T>(CircleKeys keys, CharterHeader header, T message)
         where T : IStoredRecord<T> => Signed.Create(message, keys.Signing, header.Digest, cluster.Id);
@@ -42,12 +46,11 @@ internal sealed class CircleChannel(IPbftClient cluster, string circle)
 
     public Task<Admission> SubmitAsync(Signed submission, CancellationToken cancellationToken)
     {
-        var (encoded, began) = (submission.Encode(), Stopwatch.GetTimestamp());
+        var encoded = submission.Encode();
         return WriteAsync<Admission>(CallOf(nameof(ICircle.Submit), encoded, After), ViewOf, cancellationToken);
 
         QueueView ViewOf(Admission admission)
         {
-            SubmitTook = Stopwatch.GetElapsedTime(began);
             if (admission.Status == AdmissionStatus.Admitted && CallsAfter != long.MaxValue)
                 _calls[admission.Number] = encoded;
             return admission.View;
@@ -98,12 +101,12 @@ internal sealed class CircleChannel(IPbftClient cluster, string circle)
     public async Task<RowPage> ReadRowsAsync(string after, CancellationToken cancellationToken) =>
         Decode<RowPage>(await ReadAsync(nameof(ICircle.ReadRows), [after], cancellationToken));
 
-    /// <summary>Waits for a change of the queue, or for a second, and reads a view if there may be news. One caller at a time.</summary>
+    /// <summary>Waits for a change of the queue, or for the refresh interval, and reads a view if there may be news. One caller at a time.</summary>
     public async Task WatchAsync(CancellationToken cancellationToken)
     {
-        var known = View?.State.Signal ?? 0;
+        var known = Signal;
         var (ended, signal) = _poll ??= (
-            _grains.WaitAsync(CallOf(nameof(ICircle.Wait), known).Encode(), cancellationToken),
+            _grains.WaitAsync(CallOf(nameof(ICircle.Wait), participant, known).Encode(), cancellationToken),
             known
         );
         await ended
@@ -113,20 +116,20 @@ internal sealed class CircleChannel(IPbftClient cluster, string circle)
         {
             if (View is not { } view || view.State.Last > view.Head.Number)
                 await ReadViewAsync(cancellationToken);
-            _poll = View?.State.Signal == signal ? _poll : null;
+            _poll = Signal == signal ? _poll : null;
             return;
         }
 
         _poll = null;
         await ended;
-        // The news is often a write of this participant, whose answer brings a view.
+        Interlocked.Exchange(ref _news, new()).SetResult();
+        // The answer to a write that is under way brings a view.
         await _lastWrite
             .WaitAsync(RefreshInterval, cancellationToken)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (
-            (View?.State.Signal ?? 0) == signal
-            && ((await ReadViewAsync(cancellationToken))?.State.Signal ?? 0) == signal
-        )
+        if (Signal == signal)
+            await ReadViewAsync(cancellationToken);
+        if (Signal == signal)
             await Task.Delay(GrainClient.PollInterval, cancellationToken); // the replicas may refuse long polls
     }
 
@@ -180,6 +183,7 @@ internal sealed class CircleChannel(IPbftClient cluster, string circle)
                 _calls.TryRemove(number, out _);
         }
 
+        Interlocked.Exchange(ref _news, new()).SetResult();
         Changed?.Invoke();
     }
 }

@@ -21,7 +21,7 @@ public sealed class CircleGuest : IAsyncDisposable, ICircleEndpoint
         ArgumentNullException.ThrowIfNull(charter);
         ArgumentNullException.ThrowIfNull(keys);
         _seat = Seat.Of(charter, keys);
-        Channel = new(cluster, charter.Circle);
+        Channel = new(cluster, charter.Circle, _seat.Name);
         time ??= TimeProvider.System;
         Caller = new(Channel, header => header.Digest == _seat.Charter.Header.Digest ? _seat : null, time)
         {

@@ -76,11 +76,8 @@ public sealed class Charter
             var header = HeaderOf(document ?? throw new JsonException("It is null."));
             // The drafter knows the secret, so a charter from anybody else must never be used.
             var drafter = header.Parties.FirstOrDefault(party => party.Name == document.Drafter);
-            return
-                drafter is not null
-                && SigningInput
-                    .Charter(header.Digest)
-                    .IsSignedBy(drafter.Key, Convert.FromHexString(document.Signature))
+            var signed = SigningInput.Charter(header.Digest);
+            return drafter is not null && signed.IsSignedBy(drafter.Key, Convert.FromHexString(document.Signature))
                 ? new(document, header)
                 : throw new InvalidDataException(
                     "The charter was changed, or none of its parties has drafted it. Get the file again."
@@ -249,13 +246,8 @@ public sealed class Charter
             : !one.Sealed.All(char.IsAsciiHexDigitLower) || int.IsOddInteger(one.Sealed.Length)
                 ? throw new ArgumentException($"The secret of {one.Name} is malformed.")
             : new Signatory(one.Name, card.Signing, !one.IsGuest));
-        CharterHeader header = new(
-            document.Version,
-            previous,
-            document.Needed,
-            signatories,
-            Digest.Of(document.Encode())
-        );
+        var rest = Digest.Of(document.Encode());
+        CharterHeader header = new(document.Version, previous, document.Needed, signatories, rest);
         return header.FindProblem() is { } problem ? throw new ArgumentException(problem) : header;
     }
 }

@@ -63,7 +63,7 @@ internal sealed class CircleEngine : ICircleEndpoint, IDisposable
             );
         copy.Marks = copy.Marks with { Circle = charter.Circle };
         copy.NoteCrash();
-        Channel = new(cluster, charter.Circle) { After = copy.Marks.Number, CallsAfter = 0 };
+        Channel = new(cluster, charter.Circle, Name) { After = copy.Marks.Number, CallsAfter = 0 };
         _confirmer = new(Channel, _time);
         _caller = new(Channel, FindSeat, _time) { FindProblem = () => Executor.Obstacle ?? Hold };
         _caller.Admitted += _executing.Wake;
@@ -107,19 +107,7 @@ internal sealed class CircleEngine : ICircleEndpoint, IDisposable
 
     private string? Hold => _keyring.FindHold(Channel.View?.State.Charter);
 
-    private EntryExecutor Executor => LazyInitializer.EnsureInitialized(ref field, () => new(
-                Channel,
-                _confirmer,
-                _copy,
-                _classes,
-                _program,
-                _caller.Complete
-            )
-            {
-                CallLimit = CallLimit,
-                Observer = Observer,
-                OnCall = OnCall,
-            });
+    private EntryExecutor Executor => LazyInitializer.EnsureInitialized(ref field, CreateExecutor);
 
     /// <summary>Adds the circle's next or previous charter, and further keys. The host approves the next charter.</summary>
     /// <exception cref="ArgumentException">The charter is of another circle.</exception>
@@ -152,7 +140,7 @@ internal sealed class CircleEngine : ICircleEndpoint, IDisposable
     public async Task<bool> StepAsync(CancellationToken cancellationToken = default) =>
         await _caller.SendAsync(cancellationToken)
         | await ExecuteAsync(needsFreshView: true, cancellationToken)
-        | await _confirmer.SendAsync(AlterVote, cancellationToken);
+        | await _confirmer.SendAsync(AlterVote, mayWait: false, cancellationToken);
 
     /// <summary>Runs until it is cancelled, or until the disk fails or too many calls hang.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
@@ -162,7 +150,7 @@ internal sealed class CircleEngine : ICircleEndpoint, IDisposable
             [
                 (_caller.Sending, _caller.SendAsync),
                 (_executing, token => ExecuteAsync(needsFreshView: false, token)),
-                (_confirmer.Sending, token => _confirmer.SendAsync(AlterVote, token)),
+                (_confirmer.Sending, token => _confirmer.SendAsync(AlterVote, mayWait: true, token)),
                 (new(), WatchAsync),
             ],
             failure =>
@@ -205,6 +193,14 @@ internal sealed class CircleEngine : ICircleEndpoint, IDisposable
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         cancellationToken.ThrowIfCancellationRequested();
     }
+
+    private EntryExecutor CreateExecutor() =>
+        new(Channel, _confirmer, _copy, _classes, _program, _caller.Complete)
+        {
+            CallLimit = CallLimit,
+            Observer = Observer,
+            OnCall = OnCall,
+        };
 
     /// <summary>A former party can read what is sealed under an earlier charter, and the executor may not have seen the view yet.</summary>
     private Seat? FindSeat(CharterHeader header) =>

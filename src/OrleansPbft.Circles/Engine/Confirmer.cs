@@ -15,6 +15,9 @@ internal sealed class Confirmer(CircleChannel channel, TimeProvider time)
     /// <summary>How long a submitter leaves the upload of a large part to the other parties.</summary>
     private static readonly TimeSpan UploadStagger = TimeSpan.FromSeconds(1);
 
+    /// <summary>A distant cluster pipelines the votes, so a longer wait for the others would only cost time.</summary>
+    private static readonly TimeSpan MaxVoteDelay = TimeSpan.FromMilliseconds(50);
+
     private static readonly string Build = typeof(Confirmer)
         .Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!
         .InformationalVersion.Split('+')[0];
@@ -48,8 +51,13 @@ internal sealed class Confirmer(CircleChannel channel, TimeProvider time)
 
     /// <summary>Returns false if there was nothing to send. One caller at a time.</summary>
     /// <param name="alter">Lets a test lie.</param>
-    public async Task<bool> SendAsync(Func<Vote, Vote>? alter, CancellationToken cancellationToken)
+    public async Task<bool> SendAsync(Func<Vote, Vote>? alter, bool mayWait, CancellationToken cancellationToken)
     {
+        // The submitter of a lone entry votes last, when the cluster wakes it, so that the answer has the entry's fate.
+        // Of two votes at once, the primary would hold the second back, to wait for the next request of the first voter.
+        if (mayWait && channel.News is var news && IsAheadOfOtherVotes(channel.View))
+            await news.WaitAsync(MaxVoteDelay, cancellationToken)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (channel.View is not { } view)
             return false;
         // They are sent together, so that the replicas order them in one batch or in successive ones.
@@ -57,6 +65,14 @@ internal sealed class Confirmer(CircleChannel channel, TimeProvider time)
         await Task.WhenAll(sent);
         return sent is not [];
     }
+
+    private bool IsAheadOfOtherVotes(QueueView? view) =>
+        Tried is [{ MayTravelWithVote: true, Slot: var slot, Voter.Name: var name } only]
+        && (slot.Entry.Submitter, slot.Number) == (name, view?.State.Last)
+        && only.Outcome[0].Body.Length <= SmallBytes
+        && view!.Find(slot.Number) is { State: SlotState.Waiting, Ballots: [] }
+        && view.State.Voters is { Needed: > 1 } voters
+        && voters.Needed == voters.Parties.Count();
 
     private IEnumerable<Task> Confirm(QueueView view, Func<Vote, Vote>? alter, CancellationToken cancellationToken)
     {
@@ -85,11 +101,10 @@ internal sealed class Confirmer(CircleChannel channel, TimeProvider time)
             if (!hasVoted)
             {
                 // The cluster takes a part only from a vote that decides, so a large one does not travel on the off chance.
-                var isAlone = isOwn && isSmall && isOldest && slot.Number == state.Last && !isSettling;
-                yield return ConfirmAsync(
+                yield return channel.ConfirmAsync(
                     channel.Sign(tried.Voter.Keys, tried.Voter.Charter.Header, vote),
                     isSettling || isSmall ? outcome[0] : null,
-                    isAlone ? TimeSpans.Min(channel.SubmitTook / 2, UploadStagger) : TimeSpan.Zero
+                    cancellationToken
                 );
             }
             else if (isOwn && tried.MayTravelWithVote && !isSmall && !(isAgreed && IsOverdue(state.Agreed!)))
@@ -100,14 +115,6 @@ internal sealed class Confirmer(CircleChannel channel, TimeProvider time)
         }
 
         bool IsOverdue(Agreed agreed) => Instant.Of(time.GetUtcNow()).Since(new(agreed.Time)) >= UploadStagger;
-
-        // The other parties must first read a lone entry. If its submitter's vote were far ahead of theirs, the primary
-        // would hold theirs back to wait for the submitter's next request. As the last, it also saves the submitter a read.
-        async Task ConfirmAsync(Signed vote, Part? part, TimeSpan delay)
-        {
-            await Task.Delay(delay, cancellationToken);
-            await channel.ConfirmAsync(vote, part, cancellationToken);
-        }
     }
 
     private IEnumerable<Task> Approve(QueueState state, CancellationToken cancellationToken)

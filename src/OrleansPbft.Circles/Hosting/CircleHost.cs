@@ -113,7 +113,7 @@ public static class CircleHost
         var service = host.Services.GetRequiredService<HostService>(); // reports a wrong folder without a stack trace
         await host.StartAsync(stop);
         await host.WaitForShutdownAsync(stop);
-        return service.Failure is { } fatal
+        return (service.Failure ?? service.ExecuteTask?.Exception?.InnerException?.Message) is { } fatal
             ? new([$"The host has failed. {fatal}"], Fields: null)
             : new(["The host has stopped."], new() { ["folder"] = task.Folder });
     }

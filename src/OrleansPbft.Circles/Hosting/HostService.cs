@@ -95,11 +95,7 @@ internal sealed partial class HostService : BackgroundService, IGrainServiceObse
     public IPbftClient Client { get; }
 
     /// <summary>Why the host has ended by itself; null if it has not.</summary>
-    public string? Failure
-    {
-        get => field ?? ExecuteTask?.Exception?.InnerException?.Message;
-        private set;
-    }
+    public string? Failure { get; private set; }
 
     public override async Task StartAsync(CancellationToken cancellationToken)
     {
