@@ -81,7 +81,7 @@ internal static class Failures
         var message =
             hasEffects
             && failure is PbftConnectionException { MayHaveExecuted: false, InnerException: HttpRequestException }
-                ? "The silo no longer answers."
+                ? "The silo or host no longer answers."
                 : $"{error["message"]}";
         return CommandOutput.Error(
             cause.ExitCode,

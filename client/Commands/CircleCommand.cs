@@ -152,8 +152,11 @@ internal static class CircleCommand
         await program.WaitForExitAsync(CancellationToken.None);
         return result switch
         {
+            null when program.ExitCode is < 0 or > 128 => throw new IOException(
+                $"The host was killed or has crashed, with exit code {program.ExitCode}. It is safe to start it again."
+            ),
             null => throw new IOException(
-                $"'{string.Join(' ', command)}' ended with exit code {program.ExitCode} and without an answer. Unless it has crashed, it is not a host. {CircleTask.Advice}"
+                $"'{string.Join(' ', command)}' ended with exit code {program.ExitCode} and without an answer. Unless it has crashed, it is not a host. It must begin with 'if (await CircleHost.RunIfAskedAsync(args)) return;', from the package OrleansPbft.Circles."
             ),
             { Fields: null } => CommandOutput.Error(ExitCode.Failure, "refused", result.Lines),
             _ => CommandOutput.Done(result.Lines, result.Fields),

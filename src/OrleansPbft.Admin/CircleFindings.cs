@@ -18,7 +18,7 @@ internal static class CircleFindings
         circle.State switch
         {
             "Running" when circle.Problem is null => [],
-            "Running" => [new("host-problem", null, circle.Problem, "The host still runs calls, if it can.")],
+            "Running" => [new("host-problem", null, circle.Problem, "The host still confirms calls, if it can.")],
             "RolledBack" =>
             [
                 new(
@@ -56,7 +56,8 @@ internal static class CircleFindings
                     null,
                     Invariant($"{party.Name} is silent: it has confirmed nothing after batch {party.Confirmed}."),
                     !party.IsAwaited && circle.Parties.Any(static other => other.IsAwaited)
-                        ? $"{party.Name} has approved a renewal. If its host runs another build, it confirms nothing until the others approve too. Otherwise ask it to start its host."
+                            ? $"{party.Name} has approved a renewal. If its host runs another build, it confirms nothing until the others approve too. Otherwise ask it to start its host."
+                        : circle.State == "Renewing" ? $"{party.Name} may still encrypt the rows, or be down."
                         : $"Ask {party.Name} to start its host, or to read its log. Waiting calls then run, and can be repeated with their ids."
                 )
                 {

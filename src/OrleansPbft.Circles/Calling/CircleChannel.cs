@@ -134,7 +134,9 @@ internal sealed class CircleChannel(IPbftClient cluster, string circle, string p
     }
 
     private static byte[] BytesOf(OperationResult result) =>
-        ServiceJson.Decode<byte[]>(GrainClient.ValueOf(result).Span);
+        result.Data.Span.SequenceEqual("There is no grain Circle."u8)
+            ? throw new PbftOperationException(result.Status, "The silos lack the package OrleansPbft.Circles.Grains.")
+            : ServiceJson.Decode<byte[]>(GrainClient.ValueOf(result).Span);
 
     private GrainCall CallOf(string method, params object[] arguments) =>
         new(

@@ -46,13 +46,8 @@ internal sealed class CircleEngine : ICircleEndpoint, IDisposable
         TimeProvider? time = null
     )
     {
-        (_keyring, _classes, _program, _copy, _time) = (
-            Keyring.Of(charter, keys),
-            classes,
-            program,
-            copy,
-            time ?? TimeProvider.System
-        );
+        (_classes, _program, _copy, _time) = (classes, program, copy, time ?? TimeProvider.System);
+        _keyring = Keyring.Of(charter, keys);
         if (_keyring.Seats[0].Cipher is null)
             throw new ArgumentException(
                 $"{Name} is a guest of this circle, and runs no grains. Use {nameof(CircleGuest)}."

@@ -190,7 +190,9 @@ internal sealed class EntryExecutor(
         if ((seat?.Cipher ?? nextSeat?.PreviousCipher) is not { } cipher)
             return Stop(
                 HostState.Stopped,
-                $"The circle has the charter {header.Digest.ToHex()}, version {header.Version}, in which this host is no party or which it lacks. Get that file from a party."
+                keyring.Charters.Exists(one => one.Header.Digest == header.Digest)
+                    ? $"This party has left the circle, with version {header.Version} of the charter."
+                    : $"This host lacks the circle's charter {header.Digest.ToHex()}, version {header.Version}. Get that file from a party."
             );
         if (!await TryLoadAsync(view, cipher, cancellationToken))
             return false;

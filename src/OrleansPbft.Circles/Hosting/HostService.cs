@@ -147,14 +147,17 @@ internal sealed partial class HostService : BackgroundService, IGrainServiceObse
             }
 
             var findings = CircleFindings.Of(Describe(status.Queue));
-            foreach (var finding in findings.Where(finding => !logged.Contains(finding.Cause)))
+            foreach (var finding in findings.Where(finding => !logged.Contains(WordsOf(finding))))
                 LogFinding(_log, finding.Cause, finding.Remedy);
             if (findings is [] && logged.Count > 0)
                 LogHealthy(_log);
-            logged = [.. findings.Select(static finding => finding.Cause)];
+            logged = [.. findings.Select(WordsOf)];
         }
 
         await running;
+
+        // A finding is not logged again when only its numbers change, as in each second of a restore.
+        static string WordsOf(Finding finding) => string.Concat(finding.Cause.Where(char.IsLetter));
     }
 
     [LoggerMessage(

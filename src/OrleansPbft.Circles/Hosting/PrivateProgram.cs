@@ -28,8 +28,7 @@ internal sealed class PrivateProgram(IServiceCollection services, Type[] classes
     public IEnumerable<string> Roles =>
         from grain in GrainClassCheck.Run(classes, container: null).Classes
         let readers = grain.ReadersOf(GrainData.None).Select(static rule => AllowReadAttribute.SplitRoles(rule.Roles))
-        from roles in grain.Methods.SelectMany(static method => method.Rule.Roles).Concat(readers)
-        from role in roles
+        from role in grain.Methods.SelectMany(static one => one.Rule.Roles).Concat(readers).SelectMany(all => all)
         select role;
 
     /// <summary>Finds the private classes as a silo finds the public ones: in the program and all its references.</summary>

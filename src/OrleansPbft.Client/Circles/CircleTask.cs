@@ -12,9 +12,6 @@ internal abstract record CircleTask(string Folder)
     /// <summary>The environment variable that has the task as JSON.</summary>
     public const string Variable = "PBFT_CIRCLE_TASK";
 
-    public const string Advice =
-        "It must begin with 'if (await CircleHost.RunIfAskedAsync(args)) return;', from the package OrleansPbft.Circles.";
-
     internal sealed record Keys(string Folder, string Name, bool IsNew) : CircleTask(Folder);
 
     /// <param name="Renews">The file of the charter in force; null for a new circle.</param>

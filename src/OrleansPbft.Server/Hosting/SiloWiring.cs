@@ -194,9 +194,7 @@ internal static class SiloWiring
             exceptions.SupportedNamespacePrefixes.Add(nameof(OrleansPbft))
         );
         if (Environment.GetEnvironmentVariable(CircleTask.Variable) is not null)
-            throw new InvalidOperationException(
-                $"'pbft grains circle' has started a silo's program. {CircleTask.Advice}"
-            );
+            throw new OptionsValidationException("", typeof(PbftOptions), ["A silo is not a circle's host."]);
         IGrainsModule.Deployed?.AddServices(services);
         services.AddSingleton<ReplicaMetrics>();
         services.AddSingleton<JournalReporter>();

@@ -11,6 +11,17 @@ public sealed class CircleCopyTests : IDisposable
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
     [Fact]
+    public async Task A_host_names_the_package_that_its_cluster_lacks()
+    {
+        using var circle = new TestCircle();
+        var host = circle.Start("alpha", link: new Testing.ReplicatedGrainTester(typeof(ClearingHouse)));
+
+        var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => host.StepAsync(Cancelled));
+
+        Assert.Contains("OrleansPbft.Circles.Grains", refusal.Message);
+    }
+
+    [Fact]
     public async Task A_host_reports_a_restore_only_if_its_circle_has_settled_something()
     {
         using var circle = new TestCircle();

@@ -44,6 +44,7 @@ public sealed class CircleRenewalTests
         Assert.Equal(15, await circle.RunAsync(gamma.Client.GetGrain<IAgreement>("a").Charge(8)));
         Assert.Equal(15, await circle.RunAsync(circle.Guest.Client.GetGrain<IAgreement>("a").Total()));
         Assert.Equal(HostState.Stopped, circle.Beta.Status.State);
+        Assert.Contains("has left the circle", circle.Beta.Status.Problem);
         Assert.Empty(oldNames.Intersect(await NamesAsync(gamma)));
         var cell = (await gamma.Channel.ReadRowsAsync("", Cancelled)).Cells[0];
         Assert.Throws<InvalidDataException>(() => circle.Charter.Open(circle.KeysOf("beta"))!.Cipher!.Open(cell));

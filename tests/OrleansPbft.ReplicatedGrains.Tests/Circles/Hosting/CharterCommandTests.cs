@@ -1,4 +1,6 @@
 using OrleansPbft.Client;
+using OrleansPbft.ClientConsole.Tests.Support;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests.Hosting;
 
@@ -57,6 +59,18 @@ public sealed class CharterCommandTests : IAsyncLifetime
         Assert.Equal("Nothing was accepted.", refusal.Lines[^1]);
         using var folder = new Circles.CircleFolder(_rig.PathOf("beta"));
         Assert.Empty(folder.ReadCharters());
+    }
+
+    [Theory]
+    [InlineData("kill -9 $$", "The host was killed or has crashed")]
+    [InlineData("exit 1", "it is not a host")]
+    public async Task A_program_that_was_killed_is_told_from_one_that_is_no_host(string script, string error)
+    {
+        Requires.Unix("a POSIX shell");
+
+        var run = await ConsoleRun.OfAsync("grains", "circle", "host", _rig.PathOf("beta"), "--", "sh", "-c", script);
+
+        Assert.Contains(error, run.Errors, StringComparison.Ordinal);
     }
 
     private CircleTask.Host HostTask(string name, string charter, string? fingerprint) =>

@@ -43,7 +43,7 @@ internal sealed class CircleRig : IAsyncDisposable
 
     /// <param name="grains">The program's classes, if it is another build than that of the charters.</param>
     public static Task<CircleTaskResult> RunAsync(CircleTask task, Type[]? grains = null) =>
-        RunAsync(task, static _ => { }, CancellationToken.None, grains);
+        RunAsync(task, static _ => { }, grains, CancellationToken.None);
 
     /// <summary>Creates the keys that are missing, and lets the first party draft a charter. The regulator is a guest.</summary>
     /// <returns>The fingerprint.</returns>
@@ -94,7 +94,7 @@ internal sealed class CircleRig : IAsyncDisposable
     {
         await StopHostAsync(name);
         var (stop, started) = (new CancellationTokenSource(), new Started());
-        var ended = RunAsync(HostTask(name, charter, fingerprint), Add, stop.Token);
+        var ended = RunAsync(HostTask(name, charter, fingerprint), Add, grains: null, stop.Token);
         _hosts[name] = (stop, ended);
         if (await Task.WhenAny(ended, started.Task).InTime() == ended)
             Assert.Fail(string.Join('\n', (await ended).Lines));
@@ -147,8 +147,8 @@ internal sealed class CircleRig : IAsyncDisposable
     private static Task<CircleTaskResult> RunAsync(
         CircleTask task,
         Action<IServiceCollection> add,
-        CancellationToken stop,
-        Type[]? grains = null
+        Type[]? grains,
+        CancellationToken stop
     )
     {
         var builder = Host.CreateEmptyApplicationBuilder(settings: null);
