@@ -25,7 +25,8 @@ internal sealed class ReplicaStorage(IReplicaJournal journal, IStateStorage rows
         if (_recovered is not { } recovered)
             return;
         var directory = recovered.Journal.Directory;
-        log.JournalOpened(id, directory, recovered.Journal.FencingToken);
+        if (!recovered.IsNew)
+            log.JournalOpened(id, directory, recovered.Journal.FencingToken);
         if (recovered.Torn is { } torn)
             log.TornTailCut(id, torn.File, torn.Offset, torn.Record);
         try

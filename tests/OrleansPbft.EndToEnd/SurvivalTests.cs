@@ -36,6 +36,7 @@ public sealed class SurvivalTests : IDisposable
         try
         {
             var address = silo.Address;
+            Assert.DoesNotMatch(@"\[(1001|1003|2020)\]", silo.Process.Output); // a first start begins with the banner
             await using var connection = await ClusterTarget.Silo(address).ConnectAsync(Cancelled);
             var calls = Enumerable.Range(0, Clients).Select(i => CallAsync(connection, i)).ToArray();
             for (var kill = 0; kill < Kills; kill++)
@@ -45,6 +46,8 @@ public sealed class SurvivalTests : IDisposable
                 await silo.Process.ExitAsync();
                 await silo.DisposeAsync();
                 silo = await StartAsync(address.GetLeftPart(UriPartial.Authority));
+                await silo.Process.SaidAsync("[1003]", "opened its journal");
+                await silo.Process.SaidAsync("[2020]", "begins in");
             }
 
             await AnswersAsync(calls);

@@ -27,16 +27,36 @@ internal static partial class ProtocolLog
                 log.DonorDropped(replica, what.About, what.Sequence);
                 break;
             case ProtocolEventKind.Suspected:
-                log.Suspected(replica, what.View, what.About, what.SuspicionCause);
+                log.LogViewChange(
+                    new(2008, nameof(ProtocolEventKind.Suspected)),
+                    LevelOf(what.SuspicionCause),
+                    "{Replica} suspects {View}, whose primary is {Primary}: {Cause}",
+                    [replica, what.View, what.About, what.SuspicionCause]
+                );
                 break;
             case ProtocolEventKind.ViewGivenUp:
-                log.ViewGivenUp(replica, what.View);
+                log.LogViewChange(
+                    new(2021, nameof(ProtocolEventKind.ViewGivenUp)),
+                    LogLevel.Information,
+                    "{Replica} has given up {View}, and leaves it once a quorum has",
+                    [replica, what.View]
+                );
                 break;
             case ProtocolEventKind.ViewChangeStarted:
-                log.ViewChangeStarted(replica, what.View);
+                log.LogViewChange(
+                    new(2009, nameof(ProtocolEventKind.ViewChangeStarted)),
+                    LogLevel.Information,
+                    "{Replica} changes to {View}",
+                    [replica, what.View]
+                );
                 break;
             case ProtocolEventKind.ViewEntered:
-                log.ViewEntered(replica, what.View, what.About, what.Sequence, what.Reproposals);
+                log.LogViewChange(
+                    new(2010, nameof(ProtocolEventKind.ViewEntered)),
+                    LogLevel.Information,
+                    "{Replica} is in {View}, whose primary is {Primary}. It starts after {Start}. Batches proposed again: {Reproposals}",
+                    [replica, what.View, what.About, what.Sequence, what.Reproposals]
+                );
                 break;
             case ProtocolEventKind.StatesDiffer:
                 log.StatesDiffer(replica, what.Sequence);
@@ -231,7 +251,7 @@ internal static partial class ProtocolLog
     ) =>
         log.LogViewChange(
             new(2020, nameof(Began)),
-            LogLevel.Information,
+            view == default && sequence == default ? LogLevel.Debug : LogLevel.Information, // Debug at a first start
             "{Replica} begins in {View}, whose primary is {Primary}, after {Sequence}",
             replica,
             view,
@@ -250,63 +270,16 @@ internal static partial class ProtocolLog
             primary
         );
 
-    private static void Suspected(
-        this ILogger log,
-        ReplicaId replica,
-        View view,
-        ReplicaId primary,
-        SuspicionCause cause
-    ) =>
-        log.LogViewChange(
-            new(2008, nameof(Suspected)),
-            // These causes are normal whenever the primary starts or stops. The silo logs a separate warning if the
-            // primary stays away.
-            cause
-                is SuspicionCause.TermEnded
-                    or SuspicionCause.PrimaryResigned
-                    or SuspicionCause.PrimaryGone
-                    or SuspicionCause.PrimarySilent
-                ? LogLevel.Information
-                : LogLevel.Warning,
-            "{Replica} suspects {View}, whose primary is {Primary}: {Cause}",
-            replica,
-            view,
-            primary,
-            cause
-        );
-
-    private static void ViewGivenUp(this ILogger log, ReplicaId replica, View view) =>
-        log.LogViewChange(
-            new(2021, nameof(ViewGivenUp)),
-            LogLevel.Information,
-            "{Replica} has given up {View}, and leaves it once a quorum has",
-            replica,
-            view
-        );
-
-    private static void ViewChangeStarted(this ILogger log, ReplicaId replica, View view) =>
-        log.LogViewChange(
-            new(2009, nameof(ViewChangeStarted)),
-            LogLevel.Information,
-            "{Replica} changes to {View}",
-            replica,
-            view
-        );
-
-    private static void ViewEntered(
-        this ILogger log,
-        ReplicaId replica,
-        View view,
-        ReplicaId primary,
-        SequenceNumber start,
-        long reproposals
-    ) =>
-        log.LogViewChange(
-            new(2010, nameof(ViewEntered)),
-            LogLevel.Information,
-            "{Replica} is in {View}, whose primary is {Primary}. It starts after {Start}. Batches proposed again: {Reproposals}",
-            [replica, view, primary, start, reproposals]
-        );
+    // These causes are normal whenever the primary starts or stops. The silo logs a separate warning if the primary
+    // stays away.
+    private static LogLevel LevelOf(SuspicionCause cause) =>
+        cause
+            is SuspicionCause.TermEnded
+                or SuspicionCause.PrimaryResigned
+                or SuspicionCause.PrimaryGone
+                or SuspicionCause.PrimarySilent
+            ? LogLevel.Information
+            : LogLevel.Warning;
 
     /// <summary>
     /// Logs without the source generator, whose code has 25 methods for each message. JIT-compiling those methods would

@@ -95,6 +95,7 @@ internal static class SiloRunner
         ["Logging:LogLevel:Microsoft.AspNetCore"] = "Warning",
         ["Logging:LogLevel:Microsoft.AspNetCore.Server.Kestrel.Connections"] = "Error",
         ["Logging:LogLevel:Microsoft.Hosting.Lifetime"] = "Warning",
+        [$"Logging:Console:LogLevel:{typeof(PbftStarter).FullName}"] = "Warning", // the banner describes the cluster
     };
 
     /// <summary>The command that starts this program, for the help text.</summary>
