@@ -36,7 +36,7 @@ internal static class DemoCommand
                 demo is GeneralsDemo ? new GeneralsDemo(parse.GetValue(traitors)) : demo,
                 context.Options.EndpointOf(parse),
                 context.Options.TimeoutOf(parse),
-                new Narrator(context.Io, isJson, pauses),
+                new Narrator(context.Io, isJson, pauses, cancelled),
                 cancelled
             );
         });

@@ -10,31 +10,28 @@ internal abstract class BackupFaultDemo : Demo
     public override string Summary =>
         $"a backup {Misbehaviour}, but clients still get correct answers from f + 1 equal replies";
 
-    /// <summary>The name of the fault to inject into the backup replica, as the 'fault' command takes it.</summary>
-    protected abstract string Mode { get; }
-
     /// <summary>What the faulty replica does, as a phrase after "a backup".</summary>
     protected abstract string Misbehaviour { get; }
 
-    public override async Task PlayAsync(DemoStage stage, CancellationToken cancellationToken)
+    public override async Task PlayAsync(DemoStage stage)
     {
         var narrator = stage.Narrator;
-        await narrator.StepAsync("Before: all replicas are correct. A client adds 1 to a counter.", cancellationToken);
+        await narrator.StepAsync("Before: all replicas are correct. A client adds 1 to a counter.");
         var client = stage.OpenClient();
         var other = stage.OpenClient();
-        await other.SendAsync("find the primary", KeyValueOperation.Get(stage.Key), cancellationToken);
-        var first = await stage.IncrementAsync(client, cancellationToken);
+        await other.SendAsync("find the primary", KeyValueOperation.Get(stage.Key));
+        var first = await stage.IncrementAsync(client);
         await narrator.CheckAsync(first.Number == 1, "the answer is 1");
-        var before = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));
+        var before = await stage.ShowSettledAsync();
         var faulty = before.Replicas.Last(replica => replica.Id != before.Primary).Id;
 
-        await narrator.StepAsync($"Now replica {faulty}, a backup, {Misbehaviour}.", cancellationToken);
-        await stage.InjectFaultAsync(faulty, Mode, cancellationToken);
+        await narrator.StepAsync($"Now replica {faulty}, a backup, {Misbehaviour}.");
+        await stage.InjectFaultAsync(faulty, mode: Name);
 
-        await narrator.StepAsync("The client goes on as if nothing had happened.", cancellationToken);
+        await narrator.StepAsync("The client goes on as if nothing had happened.");
         var asked = new List<ObservedRequest>();
         for (var i = 0; i < Additions; i++)
-            asked.Add(await stage.IncrementAsync(client, cancellationToken));
+            asked.Add(await stage.IncrementAsync(client));
         await narrator.CheckAsync(
             asked
                 .Select(static request => request.Number)
@@ -46,44 +43,34 @@ internal abstract class BackupFaultDemo : Demo
             $"each was final at f + 1 = {stage.Cluster.WeakQuorum} equal replies"
         );
         await CheckRepliesAsync(stage, faulty, asked);
-        await ShowMoreAsync(stage, faulty, client, other, cancellationToken);
-        await stage.ShowStatusAsync(await stage.StatusAsync(cancellationToken));
+        await ShowMoreAsync(stage, faulty, client, other);
+        await stage.ShowStatusAsync(await stage.StatusAsync());
 
-        await narrator.StepAsync($"Replica {faulty} is healed.", cancellationToken);
-        var acts = await stage.HealAsync(cancellationToken);
+        await narrator.StepAsync($"Replica {faulty} is healed.");
+        var acts = await stage.HealAsync();
         await narrator.CheckAsync(acts[faulty] > 0, "it did something wrong, so the fault was real");
-        var last = await stage.IncrementAsync(client, cancellationToken);
+        var last = await stage.IncrementAsync(client);
         await narrator.CheckAsync(
             last.Number == Additions + 2,
             $"the answer is {Additions + 2}, so nothing was lost or executed twice"
         );
-        var settled = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));
-        await narrator.CheckAsync(DemoStage.IsSettled(settled), "all replicas have the same state");
-        await stage.DeleteEntryAsync(client, cancellationToken);
+        await stage.FinishAsync(client, "all replicas have the same state");
     }
 
     /// <summary>Checks that the faulty replica did what the demo says.</summary>
     protected abstract Task CheckRepliesAsync(DemoStage stage, int faulty, IReadOnlyList<ObservedRequest> asked);
 
     /// <summary>Plays additional steps while the replica is faulty. Does nothing by default.</summary>
-    protected virtual Task ShowMoreAsync(
-        DemoStage stage,
-        int faulty,
-        DemoClient client,
-        DemoClient other,
-        CancellationToken cancellationToken
-    ) => Task.CompletedTask;
+    protected virtual Task ShowMoreAsync(DemoStage stage, int faulty, DemoClient client, DemoClient other) =>
+        Task.CompletedTask;
 }
 
-/// <summary>Shows a silent backup.</summary>
 internal sealed class SilentDemo : BackupFaultDemo
 {
     public override string Name => "silent";
 
     public override string Point =>
         "Nobody waits for all replicas. f of them may never answer, so n - f must be enough for everything.";
-
-    protected override string Mode => "silent";
 
     protected override string Misbehaviour => "sends nothing";
 
@@ -102,8 +89,6 @@ internal class WrongDemo : BackupFaultDemo
     public override string Point =>
         "f faulty replicas cannot outvote the others. Among f + 1 equal replies, at least one comes from a correct replica.";
 
-    protected override string Mode => "wrong";
-
     protected override string Misbehaviour => "gives invalid and incorrect answers";
 
     protected override Task CheckRepliesAsync(DemoStage stage, int faulty, IReadOnlyList<ObservedRequest> asked) =>
@@ -121,8 +106,6 @@ internal sealed class StuckDemo : BackupFaultDemo
 
     public override string Point =>
         "An answer that was correct once can be wrong later. A client accepts it only if f other replicas give the same answer to the same request.";
-
-    protected override string Mode => "stuck";
 
     protected override string Misbehaviour => "repeats its first answer to every request";
 

@@ -15,7 +15,7 @@ internal abstract class Demo
     public virtual bool InjectsFaults => true;
 
     /// <summary>Plays the scenario. However it ends, the caller clears the faults that it injected.</summary>
-    public abstract Task PlayAsync(DemoStage stage, CancellationToken cancellationToken);
+    public abstract Task PlayAsync(DemoStage stage);
 }
 
 /// <summary>All scenarios, in the order in which to show them.</summary>

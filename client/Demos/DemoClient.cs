@@ -13,13 +13,14 @@ internal sealed class DemoClient : IClientObserver, IAsyncDisposable
     private readonly KeyPair _keys = KeyPair.Create();
     private readonly PbftClient _client;
     private readonly TimeProvider _time;
+    private readonly CancellationToken _cancelled;
     private readonly Lock _gate = new();
     private readonly Dictionary<RequestId, Exchange> _exchanges = []; // guarded by _gate
-    private Exchange? _current; // guarded by _gate
 
-    public DemoClient(EpochFollower connection, TimeSpan timeout, TimeProvider time)
+    public DemoClient(EpochFollower connection, TimeSpan timeout, TimeProvider time, CancellationToken cancelled)
     {
         _time = time;
+        _cancelled = cancelled;
         _client = connection.CreateClient(
             _keys,
             new()
@@ -34,30 +35,23 @@ internal sealed class DemoClient : IClientObserver, IAsyncDisposable
     public ClientId Id => _client.Id;
 
     /// <summary>The last request, which may still be in flight; null before the first one.</summary>
-    public Exchange? Current
-    {
-        get
-        {
-            lock (_gate)
-                return _current;
-        }
-    }
+    public Exchange? Current { get; private set; }
 
     private int Replicas => _client.Cluster.Size.Replicas;
 
     /// <summary>Submits an operation, and then waits up to 1 s for the replies that were not needed.</summary>
     /// <exception cref="PbftException">The request failed. A time-out is a result here, not an exception.</exception>
-    public async Task<ObservedRequest> SendAsync(string what, byte[] operation, CancellationToken cancellationToken)
+    public async Task<ObservedRequest> SendAsync(string what, byte[] operation)
     {
         var began = _time.GetTimestamp();
         var before = Current;
         try
         {
-            var outcome = await _client.For(nameof(KeyValueStore)).SubmitAsync([operation], cancellationToken);
+            var outcome = await _client.For(nameof(KeyValueStore)).SubmitAsync([operation], _cancelled);
             var answered = Current!; // not null, because an answered request was sent
             var accepted = answered.TimeOfLast(outcome.Replicas);
-            await Task.WhenAny(answered.AllReplied, Task.Delay(LateRepliesWait, _time, cancellationToken));
-            cancellationToken.ThrowIfCancellationRequested();
+            await Task.WhenAny(answered.AllReplied, Task.Delay(LateRepliesWait, _time, _cancelled));
+            _cancelled.ThrowIfCancellationRequested();
             return new(what, answered, Replicas, accepted) { Outcome = outcome, Answer = KeyValueAnswer.Of(outcome) };
         }
         catch (PbftTimeoutException timeout) when (Current is { } exchange && exchange != before)
@@ -91,7 +85,7 @@ internal sealed class DemoClient : IClientObserver, IAsyncDisposable
                 return exchange;
             exchange = new(request, Replicas, _time);
             _exchanges.Add(request, exchange);
-            return _current = exchange;
+            return Current = exchange;
         }
     }
 }

@@ -22,9 +22,10 @@ internal static class DemoRun
             connection,
             narrator,
             timeout > MinTimeout ? timeout : MinTimeout,
-            TimeProvider.System
+            TimeProvider.System,
+            cancellationToken
         );
-        if (await stage.FindObstacleAsync(cancellationToken) is { } obstacle)
+        if (await stage.FindObstacleAsync() is { } obstacle)
             return CommandOutput.Error(ExitCode.Failure, "not-ready", obstacle);
         // Fails here if fault injection is disabled, before anything is shown.
         if (demo.InjectsFaults)
@@ -35,7 +36,7 @@ internal static class DemoRun
         string? unhealed;
         try
         {
-            await demo.PlayAsync(stage, cancellationToken);
+            await demo.PlayAsync(stage);
         }
         catch (Exception exception) when (Failures.Describe(exception) is { } described)
         {

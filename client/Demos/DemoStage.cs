@@ -9,7 +9,8 @@ internal sealed class DemoStage(
     EpochFollower connection,
     Narrator narrator,
     TimeSpan requestTimeout,
-    TimeProvider time
+    TimeProvider time,
+    CancellationToken cancellationToken
 ) : IAsyncDisposable
 {
     private static readonly TimeSpan SettleTimeout = TimeSpan.FromSeconds(30);
@@ -33,18 +34,17 @@ internal sealed class DemoStage(
     /// <summary>Makes a client with a key of its own.</summary>
     public DemoClient OpenClient(TimeSpan? timeout = null)
     {
-        var client = new DemoClient(connection, timeout ?? requestTimeout, time);
+        var client = new DemoClient(connection, timeout ?? requestTimeout, time, cancellationToken);
         if (_clients.Count == 0)
             Key = $"demo/{client.Id.ToString()[..8]}";
         _clients.Add(client);
         return client;
     }
 
-    public Task<StatusDocument> StatusAsync(CancellationToken cancellationToken) =>
-        StatusDocument.FetchAsync(endpoint, cancellationToken);
+    public Task<StatusDocument> StatusAsync() => StatusDocument.FetchAsync(endpoint, cancellationToken);
 
     /// <summary>Returns the reason why the cluster cannot play a scenario now, with a remedy; null if the cluster is ready.</summary>
-    public async Task<string?> FindObstacleAsync(CancellationToken cancellationToken)
+    public async Task<string?> FindObstacleAsync()
     {
         if (!connection.Cluster.Services.Contains(nameof(KeyValueStore)))
         {
@@ -54,13 +54,13 @@ internal sealed class DemoStage(
 
         if (Cluster.MaxFaulty == 0)
             return "This cluster tolerates no fault. Start a silo with Pbft:Replicas=4 or more.";
-        var status = await StatusAsync(cancellationToken);
+        var status = await StatusAsync();
         if (Array.Find(status.Replicas, static replica => replica.Fault is not null) is { } faulty)
         {
             return $"Replica {faulty.Id} already has an injected fault ({faulty.Fault}). Heal it first: {LaunchCommands.Console} fault {faulty.Id} heal";
         }
 
-        status = await SettleAsync(cancellationToken);
+        status = await SettleAsync();
         LearnEvidence(status); // so that only new evidence is shown
         return Array.Find(status.Replicas, static replica => replica.State != "Normal") is { } abnormal
             ? $"Replica {abnormal.Id} is {abnormal.State}, so the cluster is already broken. 'status' shows details. Restart the silo for a working cluster."
@@ -71,12 +71,12 @@ internal sealed class DemoStage(
     /// Waits until all replicas have the same view and state. Returns the last status, even if that did not happen in
     /// time.
     /// </summary>
-    public async Task<StatusDocument> SettleAsync(CancellationToken cancellationToken)
+    public async Task<StatusDocument> SettleAsync()
     {
         var began = time.GetTimestamp();
         while (true)
         {
-            var status = await StatusAsync(cancellationToken);
+            var status = await StatusAsync();
             if (IsSettled(status) || time.GetElapsedTime(began) > SettleTimeout)
                 return status;
             await Task.Delay(PollInterval, time, cancellationToken);
@@ -89,6 +89,15 @@ internal sealed class DemoStage(
         && status
             .Replicas.DistinctBy(static replica => (replica.View, replica.LastExecuted, replica.StateDigest))
             .Count() == 1;
+
+    public async Task<StatusDocument> ShowSettledAsync() => await ShowStatusAsync(await SettleAsync());
+
+    /// <summary>Checks that the replicas agree again, and tidies up.</summary>
+    public async Task FinishAsync(DemoClient client, string expectation)
+    {
+        await narrator.CheckAsync(IsSettled(await ShowSettledAsync()), expectation);
+        await DeleteEntryAsync(client);
+    }
 
     /// <summary>
     /// Shows the status of the replicas, and any evidence of a faulty peer that a replica reports for the first time.
@@ -117,20 +126,13 @@ internal sealed class DemoStage(
                 .Where(_knownEvidence.Add),
         ];
 
-    private async Task<ObservedRequest> SendAsync(
-        DemoClient client,
-        string what,
-        byte[] operation,
-        CancellationToken cancellationToken
-    ) => await ShowAsync(await client.SendAsync(what, operation, cancellationToken));
-
     /// <summary>Adds 1 to the scenario's entry, and shows the answer and the reply of each replica.</summary>
-    public Task<ObservedRequest> IncrementAsync(DemoClient client, CancellationToken cancellationToken) =>
-        SendAsync(client, $"add 1 to {Key}", KeyValueOperation.Increment(Key), cancellationToken);
+    public async Task<ObservedRequest> IncrementAsync(DemoClient client) =>
+        await ShowAsync(await client.SendAsync($"add 1 to {Key}", KeyValueOperation.Increment(Key)));
 
     /// <summary>Reads the scenario's entry, and shows the answer and the reply of each replica.</summary>
-    public Task<ObservedRequest> ReadAsync(DemoClient client, string who, CancellationToken cancellationToken) =>
-        SendAsync(client, $"{who} reads {Key}", KeyValueOperation.Get(Key), cancellationToken);
+    public async Task<ObservedRequest> ReadAsync(DemoClient client, string who) =>
+        await ShowAsync(await client.SendAsync($"{who} reads {Key}", KeyValueOperation.Get(Key)));
 
     public async Task<ObservedRequest> ShowAsync(ObservedRequest asked)
     {
@@ -138,7 +140,7 @@ internal sealed class DemoStage(
         return asked;
     }
 
-    public async Task InjectFaultAsync(int replica, string mode, CancellationToken cancellationToken)
+    public async Task InjectFaultAsync(int replica, string mode)
     {
         cancellationToken.ThrowIfCancellationRequested();
         _faulty.Add(replica);
@@ -163,7 +165,7 @@ internal sealed class DemoStage(
     }
 
     /// <summary>Heals all faulty replicas. Returns how often each did something wrong.</summary>
-    public async Task<IReadOnlyDictionary<int, long>> HealAsync(CancellationToken cancellationToken)
+    public async Task<IReadOnlyDictionary<int, long>> HealAsync()
     {
         var faults = await FaultsDocument.FetchAsync(endpoint, cancellationToken);
         var acts = new SortedDictionary<int, long>();
@@ -213,8 +215,7 @@ internal sealed class DemoStage(
         }
     }
 
-    public Task DeleteEntryAsync(DemoClient client, CancellationToken cancellationToken) =>
-        client.SendAsync("tidy up", KeyValueOperation.Delete(Key), cancellationToken);
+    public Task DeleteEntryAsync(DemoClient client) => client.SendAsync("tidy up", KeyValueOperation.Delete(Key));
 
     public async ValueTask DisposeAsync()
     {

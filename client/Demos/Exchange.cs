@@ -10,44 +10,20 @@ internal sealed class Exchange(RequestId request, int replicas, TimeProvider tim
 {
     private const int MaxReplies = 1024; // a replica that lies may send many
 
-    private readonly Lock _gate = new();
+    private readonly Lock _gate = new(); // only for writers, because each property is read in one piece
     private readonly long _began = time.GetTimestamp();
     private readonly TaskCompletionSource _allReplied = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private ImmutableArray<(TimeSpan At, ReplicaSet To)> _sent = [];
-    private ImmutableArray<(TimeSpan At, Reply Reply)> _replies = [];
-    private int _rejected;
 
     public RequestId Request => request;
 
     /// <summary>Each transmission of the request with its recipients. Times are relative to the first transmission.</summary>
-    public ImmutableArray<(TimeSpan At, ReplicaSet To)> Sent
-    {
-        get
-        {
-            lock (_gate)
-                return _sent;
-        }
-    }
+    public ImmutableArray<(TimeSpan At, ReplicaSet To)> Sent { get; private set; } = [];
 
     /// <summary>The authenticated replies, in the order of arrival. Their content may be false.</summary>
-    public ImmutableArray<(TimeSpan At, Reply Reply)> Replies
-    {
-        get
-        {
-            lock (_gate)
-                return _replies;
-        }
-    }
+    public ImmutableArray<(TimeSpan At, Reply Reply)> Replies { get; private set; } = [];
 
     /// <summary>How many replies failed authentication.</summary>
-    public int Rejected
-    {
-        get
-        {
-            lock (_gate)
-                return _rejected;
-        }
-    }
+    public int Rejected { get; private set; }
 
     /// <summary>Completes when every replica has sent a reply.</summary>
     public Task AllReplied => _allReplied.Task;
@@ -57,16 +33,16 @@ internal sealed class Exchange(RequestId request, int replicas, TimeProvider tim
     public void OnSent(ReplicaSet to)
     {
         lock (_gate)
-            _sent = _sent.Add((Elapsed, to));
+            Sent = Sent.Add((Elapsed, to));
     }
 
     public void OnReply(Reply reply)
     {
         lock (_gate)
         {
-            if (_replies.Length < MaxReplies)
-                _replies = _replies.Add((Elapsed, reply));
-            if (_replies.Select(static entry => entry.Reply.Sender).Distinct().Count() == replicas)
+            if (Replies.Length < MaxReplies)
+                Replies = Replies.Add((Elapsed, reply));
+            if (Replies.Select(static entry => entry.Reply.Sender).Distinct().Count() == replicas)
                 _allReplied.TrySetResult();
         }
     }
@@ -74,7 +50,7 @@ internal sealed class Exchange(RequestId request, int replicas, TimeProvider tim
     public void OnRejected()
     {
         lock (_gate)
-            _rejected++;
+            Rejected++;
     }
 
     /// <summary>Gets the time at which the last of these replicas had answered.</summary>

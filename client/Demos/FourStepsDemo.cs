@@ -12,27 +12,21 @@ internal sealed class FourStepsDemo : Demo
 
     public override bool InjectsFaults => false;
 
-    public override async Task PlayAsync(DemoStage stage, CancellationToken cancellationToken)
+    public override async Task PlayAsync(DemoStage stage)
     {
         var narrator = stage.Narrator;
         var size = stage.Cluster;
-        await narrator.StepAsync(
-            $"Before: {size.Replicas} replicas, of which f = {size.MaxFaulty} may be faulty.",
-            cancellationToken
-        );
+        await narrator.StepAsync($"Before: {size.Replicas} replicas, of which f = {size.MaxFaulty} may be faulty.");
         var client = stage.OpenClient();
-        var first = await client.SendAsync("find the primary", KeyValueOperation.Get(stage.Key), cancellationToken);
-        var before = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));
+        var first = await client.SendAsync("find the primary", KeyValueOperation.Get(stage.Key));
+        var before = await stage.ShowSettledAsync();
 
-        await narrator.StepAsync(
-            "A client signs a request, sends it, and collects the replies of all replicas.",
-            cancellationToken
-        );
-        var asked = await stage.IncrementAsync(client, cancellationToken);
+        await narrator.StepAsync("A client signs a request, sends it, and collects the replies of all replicas.");
+        var asked = await stage.IncrementAsync(client);
         await narrator.CheckAsync(asked.Number == 1, "the answer is 1");
-        var after = await stage.SettleAsync(cancellationToken);
+        var after = await stage.SettleAsync();
 
-        await narrator.StepAsync("The same request in four steps, as it happened.", cancellationToken);
+        await narrator.StepAsync("The same request in four steps, as it happened.");
         if (asked.Outcome is not { } outcome)
             return;
         var replies = asked.Exchange.Replies;
@@ -100,6 +94,6 @@ internal sealed class FourStepsDemo : Demo
             DemoStage.IsSettled(after) && after.Replicas[0].LastExecuted >= outcome.Sequence.Value,
             "all replicas have executed it and have the same state"
         );
-        await stage.DeleteEntryAsync(client, cancellationToken);
+        await stage.DeleteEntryAsync(client);
     }
 }

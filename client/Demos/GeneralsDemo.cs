@@ -15,7 +15,7 @@ internal sealed class GeneralsDemo(int? traitors) : Demo
 
     public override bool InjectsFaults => traitors != 0;
 
-    public override async Task PlayAsync(DemoStage stage, CancellationToken cancellationToken)
+    public override async Task PlayAsync(DemoStage stage)
     {
         var size = stage.Cluster;
         var count = traitors ?? size.MaxFaulty;
@@ -30,10 +30,9 @@ internal sealed class GeneralsDemo(int? traitors) : Demo
 
         var narrator = stage.Narrator;
         await narrator.StepAsync(
-            $"{size.Replicas} generals, each with a replica of its own; {count} of them {(count == 1 ? "is a traitor" : "are traitors")}.",
-            cancellationToken
+            $"{size.Replicas} generals, each with a replica of its own; {count} of them {(count == 1 ? "is a traitor" : "are traitors")}."
         );
-        var before = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));
+        var before = await stage.ShowSettledAsync();
         var disloyal = before
             .Replicas.Select(static replica => replica.Id)
             .Where(id => id != before.Primary)
@@ -42,23 +41,17 @@ internal sealed class GeneralsDemo(int? traitors) : Demo
         var loyal = Enumerable.Range(0, size.Replicas).Where(id => !disloyal.Contains(id)).ToArray();
         var clients = loyal.ToDictionary(static id => id, _ => stage.OpenClient());
         foreach (var traitor in disloyal)
-            await stage.InjectFaultAsync(traitor, "lie", cancellationToken);
+            await stage.InjectFaultAsync(traitor, "lie");
 
         await narrator.StepAsync(
-            "All loyal generals propose at once: write my order if there is none yet. The first order in the log is the decision.",
-            cancellationToken
+            "All loyal generals propose at once: write my order if there is none yet. The first order in the log is the decision."
         );
         var proposed = await Task.WhenAll(
             loyal.Select(id =>
                 clients[id]
                     .SendAsync(
                         $"general {id} proposes {LoyalGeneral.OrderOf(id)}",
-                        KeyValueOperation.Put(
-                            stage.Key,
-                            Encoding.UTF8.GetBytes(LoyalGeneral.OrderOf(id)),
-                            ifVersion: 0
-                        ),
-                        cancellationToken
+                        KeyValueOperation.Put(stage.Key, Encoding.UTF8.GetBytes(LoyalGeneral.OrderOf(id)), ifVersion: 0)
                     )
             )
         );
@@ -70,13 +63,10 @@ internal sealed class GeneralsDemo(int? traitors) : Demo
         );
 
         await narrator.StepAsync(
-            "Every loyal general asks all replicas for the decision, and accepts it when f + 1 give the same answer.",
-            cancellationToken
+            "Every loyal general asks all replicas for the decision, and accepts it when f + 1 give the same answer."
         );
         var read = await Task.WhenAll(
-            loyal.Select(id =>
-                clients[id].SendAsync("read the decision", KeyValueOperation.Get(stage.Key), cancellationToken)
-            )
+            loyal.Select(id => clients[id].SendAsync("read the decision", KeyValueOperation.Get(stage.Key)))
         );
         var council = loyal
             .Zip(read, (id, asked) =>
@@ -100,10 +90,8 @@ internal sealed class GeneralsDemo(int? traitors) : Demo
             $"all {loyal.Length} loyal generals make the same decision: {council[0].Decision}"
         );
 
-        await narrator.StepAsync("The traitors are healed.", cancellationToken);
-        await stage.HealAsync(cancellationToken);
-        var settled = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));
-        await narrator.CheckAsync(DemoStage.IsSettled(settled), "all replicas have the same state");
-        await stage.DeleteEntryAsync(clients[loyal[0]], cancellationToken);
+        await narrator.StepAsync("The traitors are healed.");
+        await stage.HealAsync();
+        await stage.FinishAsync(clients[loyal[0]], "all replicas have the same state");
     }
 }

@@ -9,21 +9,13 @@ internal sealed class LieDemo : WrongDemo
         "A replica that tells everybody a different lie convinces nobody. Decisions need a quorum, and any two quorums share a correct replica. "
         + "Contradictions are evidence against their sender.";
 
-    protected override string Mode => "lie";
-
     protected override string Misbehaviour => "tells each replica and each client a different lie";
 
-    protected override async Task ShowMoreAsync(
-        DemoStage stage,
-        int faulty,
-        DemoClient client,
-        DemoClient other,
-        CancellationToken cancellationToken
-    )
+    protected override async Task ShowMoreAsync(DemoStage stage, int faulty, DemoClient client, DemoClient other)
     {
-        await stage.Narrator.StepAsync("Two clients read the counter. What do they get?", cancellationToken);
-        var first = await stage.ReadAsync(client, "one client", cancellationToken);
-        var another = await stage.ReadAsync(other, "another client", cancellationToken);
+        await stage.Narrator.StepAsync("Two clients read the counter. What do they get?");
+        var first = await stage.ReadAsync(client, "one client");
+        var another = await stage.ReadAsync(other, "another client");
         await stage.Narrator.CheckAsync(
             first.Number is not null && first.Number == another.Number,
             "both clients accept the same answer"

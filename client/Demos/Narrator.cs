@@ -2,7 +2,7 @@ namespace OrleansPbft.ClientConsole.Demos;
 
 /// <summary>Prints a scenario while it happens, or at the end as one JSON document. It also remembers which checks failed.</summary>
 /// <param name="pauses">Whether each step waits for Enter.</param>
-internal sealed class Narrator(ConsoleIo io, bool isJson, bool pauses)
+internal sealed class Narrator(ConsoleIo io, bool isJson, bool pauses, CancellationToken cancellationToken)
 {
     private readonly List<Step> _steps = [];
     private readonly List<Check> _checks = [];
@@ -11,7 +11,7 @@ internal sealed class Narrator(ConsoleIo io, bool isJson, bool pauses)
     public Task OpenAsync(Demo demo) => WriteAsync([$"demo {demo.Name}: {demo.Summary}"], indent: "");
 
     /// <summary>Begins a step, and says what it will do.</summary>
-    public async Task StepAsync(string what, CancellationToken cancellationToken)
+    public async Task StepAsync(string what)
     {
         if (pauses && _steps.Count > 0)
         {

@@ -14,54 +14,45 @@ internal sealed class NewLeaderDemo : Demo
         "Nobody has to trust the primary. If it does not do its work, f + 1 replicas that suspect it are enough to replace it, and a quorum carries everything "
         + "that was decided into the next view.";
 
-    public override async Task PlayAsync(DemoStage stage, CancellationToken cancellationToken)
+    public override async Task PlayAsync(DemoStage stage)
     {
         var narrator = stage.Narrator;
-        await narrator.StepAsync("Before: a client adds 1 to a counter.", cancellationToken);
+        await narrator.StepAsync("Before: a client adds 1 to a counter.");
         var client = stage.OpenClient();
-        var first = await stage.IncrementAsync(client, cancellationToken);
+        var first = await stage.IncrementAsync(client);
         await narrator.CheckAsync(first.Number == 1, "the answer is 1");
-        var before = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));
+        var before = await stage.ShowSettledAsync();
         var deposed = before.Primary;
 
         await narrator.StepAsync(
-            $"Replica {deposed}, the primary of view {before.View}, falls silent. The client keeps asking.",
-            cancellationToken
+            $"Replica {deposed}, the primary of view {before.View}, falls silent. The client keeps asking."
         );
-        await stage.InjectFaultAsync(deposed, "silent", cancellationToken);
+        await stage.InjectFaultAsync(deposed, "silent");
         var numbers = new List<long?>();
-        await using (var watch = new ViewWatch(stage.Endpoint, await stage.StatusAsync(cancellationToken), stage.Time))
+        await using (var watch = new ViewWatch(stage.Endpoint, await stage.StatusAsync(), stage.Time))
         {
-            var asked = await stage.IncrementAsync(client, cancellationToken);
+            var asked = await stage.IncrementAsync(client);
             numbers.Add(asked.Number);
-            await narrator.StepAsync("What the replicas did in the meantime, as they report it.", cancellationToken);
+            await narrator.StepAsync("What the replicas did in the meantime, as they report it.");
             await ShowChangesAsync(stage, watch, before, asked);
         }
 
-        await narrator.StepAsync(
-            "The client goes on, and the new primary does the work of the old one.",
-            cancellationToken
-        );
+        await narrator.StepAsync("The client goes on, and the new primary does the work of the old one.");
         for (var i = 1; i < Additions; i++)
-            numbers.Add((await stage.IncrementAsync(client, cancellationToken)).Number);
+            numbers.Add((await stage.IncrementAsync(client)).Number);
         await narrator.CheckAsync(
             numbers.SequenceEqual(Enumerable.Range(2, Additions).Select(static number => (long?)number)),
             $"{Additions} additions, and the counter went from 1 to {Additions + 1}, so nothing was lost or executed twice"
         );
-        var during = await stage.ShowStatusAsync(await stage.StatusAsync(cancellationToken));
+        var during = await stage.ShowStatusAsync(await stage.StatusAsync());
         await narrator.CheckAsync(during.View > before.View, $"the view is higher than {before.View}");
         await narrator.CheckAsync(during.Primary != deposed, $"the primary is no longer replica {deposed}");
 
-        await narrator.StepAsync($"Replica {deposed} is healed. It is now a backup.", cancellationToken);
-        await stage.HealAsync(cancellationToken);
-        var last = await stage.IncrementAsync(client, cancellationToken);
+        await narrator.StepAsync($"Replica {deposed} is healed. It is now a backup.");
+        await stage.HealAsync();
+        var last = await stage.IncrementAsync(client);
         await narrator.CheckAsync(last.Number == Additions + 2, $"the answer is {Additions + 2}");
-        var settled = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));
-        await narrator.CheckAsync(
-            DemoStage.IsSettled(settled),
-            "all replicas are in the same view and have the same state, without a restart"
-        );
-        await stage.DeleteEntryAsync(client, cancellationToken);
+        await stage.FinishAsync(client, "all replicas are in the same view and have the same state, without a restart");
     }
 
     private static async Task ShowChangesAsync(

@@ -14,34 +14,26 @@ internal sealed class TooManyDemo : Demo
     public override string Point =>
         "A cluster of n = 3f + 1 replicas tolerates f faults. With f + 1 silent replicas there is no quorum, so the cluster stops rather than guess, and goes on when it can.";
 
-    public override async Task PlayAsync(DemoStage stage, CancellationToken cancellationToken)
+    public override async Task PlayAsync(DemoStage stage)
     {
         var narrator = stage.Narrator;
         var silent = stage.Cluster.WeakQuorum;
-        await narrator.StepAsync("Before: a client adds 1 to a counter.", cancellationToken);
+        await narrator.StepAsync("Before: a client adds 1 to a counter.");
         var patient = stage.OpenClient(LongTimeout);
         var impatient = stage.OpenClient(ShortTimeout);
-        var first = await stage.IncrementAsync(patient, cancellationToken);
+        var first = await stage.IncrementAsync(patient);
         await narrator.CheckAsync(first.Number == 1, "the answer is 1");
-        var before = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));
+        var before = await stage.ShowSettledAsync();
 
-        await narrator.StepAsync(
-            $"f + 1 = {silent} backups fall silent, one more than the cluster tolerates.",
-            cancellationToken
-        );
+        await narrator.StepAsync($"f + 1 = {silent} backups fall silent, one more than the cluster tolerates.");
         foreach (var replica in before.Replicas.Where(replica => replica.Id != before.Primary).TakeLast(silent))
-            await stage.InjectFaultAsync(replica.Id, "silent", cancellationToken);
+            await stage.InjectFaultAsync(replica.Id, "silent");
 
         await narrator.StepAsync(
-            $"A patient client adds 1 and waits. An impatient one reads, and gives up after {Wording.Of(ShortTimeout)}.",
-            cancellationToken
+            $"A patient client adds 1 and waits. An impatient one reads, and gives up after {Wording.Of(ShortTimeout)}."
         );
-        var pending = patient.SendAsync(
-            $"add 1 to {stage.Key}",
-            KeyValueOperation.Increment(stage.Key),
-            cancellationToken
-        );
-        var read = await stage.ReadAsync(impatient, "the impatient client", cancellationToken);
+        var pending = patient.SendAsync($"add 1 to {stage.Key}", KeyValueOperation.Increment(stage.Key));
+        var read = await stage.ReadAsync(impatient, "the impatient client");
         await narrator.CheckAsync(read.Timeout is not null, "the impatient client's request timed out");
         await narrator.CheckAsync(
             read.Outcome is null && !pending.IsCompleted,
@@ -61,26 +53,24 @@ internal sealed class TooManyDemo : Demo
                 replies,
             }
         );
-        var during = await stage.ShowStatusAsync(await stage.StatusAsync(cancellationToken));
+        var during = await stage.ShowStatusAsync(await stage.StatusAsync());
         await narrator.CheckAsync(
             during.Replicas.All(replica => replica.LastExecuted == before.Replicas[replica.Id].LastExecuted),
             "no replica executed anything"
         );
 
-        await narrator.StepAsync("The replicas are healed. Nobody sends a new request.", cancellationToken);
-        await stage.HealAsync(cancellationToken);
+        await narrator.StepAsync("The replicas are healed. Nobody sends a new request.");
+        await stage.HealAsync();
         var done = await stage.ShowAsync(await pending);
         await narrator.CheckAsync(
             done.Number == 2 && done.Exchange.Request.Number == number,
             $"the same request, number {number}, is now answered: 2"
         );
-        var next = await stage.IncrementAsync(patient, cancellationToken);
+        var next = await stage.IncrementAsync(patient);
         await narrator.CheckAsync(
             next.Number == 3,
             "the next answer is 3, so the request was executed only once, although it was sent several times"
         );
-        var settled = await stage.ShowStatusAsync(await stage.SettleAsync(cancellationToken));
-        await narrator.CheckAsync(DemoStage.IsSettled(settled), "all replicas have the same view and state");
-        await stage.DeleteEntryAsync(patient, cancellationToken);
+        await stage.FinishAsync(patient, "all replicas have the same view and state");
     }
 }

@@ -8,18 +8,10 @@ internal sealed class ViewWatch : IAsyncDisposable
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(50);
 
     private readonly CancellationTokenSource _stop = new();
-    private readonly Uri _endpoint;
-    private readonly TimeProvider _time;
-    private readonly long _began;
     private readonly Task _watching;
 
-    public ViewWatch(Uri endpoint, StatusDocument from, TimeProvider time)
-    {
-        _endpoint = endpoint;
-        _time = time;
-        _began = time.GetTimestamp();
-        _watching = WatchAsync(from);
-    }
+    public ViewWatch(Uri endpoint, StatusDocument from, TimeProvider time) =>
+        _watching = WatchAsync(endpoint, from, time);
 
     /// <summary>A change of one replica's state or view.</summary>
     public sealed record Change(TimeSpan At, int Replica, string State, long View, bool IsSilent);
@@ -60,32 +52,29 @@ internal sealed class ViewWatch : IAsyncDisposable
         _stop.Dispose();
     }
 
-    private async Task WatchAsync(StatusDocument last)
+    private async Task WatchAsync(Uri endpoint, StatusDocument last, TimeProvider time)
     {
+        var began = time.GetTimestamp();
         while (!_stop.IsCancellationRequested)
         {
             try
             {
-                var now = await StatusDocument.FetchAsync(_endpoint, _stop.Token);
+                var now = await StatusDocument.FetchAsync(endpoint, _stop.Token);
                 foreach (var (before, after) in last.Replicas.Zip(now.Replicas))
                 {
                     if (before.State == after.State && before.View == after.View)
                         continue;
                     Changes = Changes.Add(
-                        new(_time.GetElapsedTime(_began), after.Id, after.State, after.View, after.Fault is not null)
+                        new(time.GetElapsedTime(began), after.Id, after.State, after.View, after.Fault is not null)
                     );
                 }
 
                 last = now;
-                await Task.Delay(Interval, _time, _stop.Token);
+                await Task.Delay(Interval, time, _stop.Token);
             }
-            catch (OperationCanceledException)
+            catch (Exception ended) when (ended is OperationCanceledException or PbftException)
             {
-                return; // the watch was disposed
-            }
-            catch (PbftException)
-            {
-                return; // the silo is gone, which the client's request reports
+                return; // the watch was disposed, or the silo is gone, which the client's request reports
             }
         }
     }

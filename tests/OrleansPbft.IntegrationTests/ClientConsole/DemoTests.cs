@@ -215,7 +215,12 @@ public sealed class DemoTests(ScriptedSilo cluster) : IClassFixture<ScriptedSilo
         using var interrupt = new CancellationTokenSource();
         cluster.Faults.OnSet = interrupt.Cancel;
         await using var output = new StringWriter();
-        var narrator = new Narrator(new(TextReader.Null, output, TextWriter.Null), isJson: false, pauses: false);
+        var narrator = new Narrator(
+            new(TextReader.Null, output, TextWriter.Null),
+            isJson: false,
+            pauses: false,
+            interrupt.Token
+        );
         var result = await DemoRun
             .PlayAsync(new TooManyDemo(), Endpoint, TimeSpan.FromSeconds(10), narrator, interrupt.Token)
             .InTime();

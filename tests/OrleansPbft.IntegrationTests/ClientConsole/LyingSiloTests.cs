@@ -127,9 +127,14 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
     public async Task A_scenario_escapes_the_text_of_replicas()
     {
         await using var output = new StringWriter();
-        var narrator = new Narrator(new(TextReader.Null, output, TextWriter.Null), isJson: false, pauses: false);
+        var narrator = new Narrator(
+            new(TextReader.Null, output, TextWriter.Null),
+            isJson: false,
+            pauses: false,
+            TestContext.Current.CancellationToken
+        );
 
-        await narrator.StepAsync("A step", TestContext.Current.CancellationToken);
+        await narrator.StepAsync("A step");
         await narrator.ObserveAsync(
             Wording.Of(Status(Replica(0, 1, Lies.Text, Lies.Text) with { Fault = Lies.Text })),
             new { }
