@@ -3,49 +3,40 @@ using OrleansPbft.Core;
 namespace OrleansPbft.ClientConsole.Bench;
 
 /// <summary>The options of a benchmark.</summary>
-internal sealed record BenchOptions
+/// <param name="Clients">How many clients there are, each with its own session.</param>
+/// <param name="Concurrency">
+/// How many concurrent callers share each client. Each caller has one call in flight. The client combines
+/// single-operation calls into shared requests.
+/// </param>
+/// <param name="Bundle">How many operations one request has.</param>
+/// <param name="Payload">How many bytes a written value has.</param>
+/// <param name="Reads">The percentage of operations that are reads.</param>
+/// <param name="Ordered">
+/// Whether reads go through PBFT's ordering like writes, and share requests with writes. Otherwise each request has
+/// only reads or only writes, and the replicas answer the reads directly.
+/// </param>
+/// <param name="Keys">How many keys there are. All are used equally often.</param>
+/// <param name="Operations">How many operations to measure; null to measure for <see cref="Duration"/> instead.</param>
+/// <param name="Connections">How many connections the clients share.</param>
+/// <param name="Seed">The seed of the clients' random choices.</param>
+internal sealed record BenchOptions(
+    int Clients = 64,
+    int Concurrency = 1,
+    int Bundle = 64,
+    int Payload = 16,
+    int Reads = 0,
+    bool Ordered = false,
+    int Keys = 100_000,
+    long? Operations = null,
+    int Connections = 4,
+    ulong Seed = 1
+)
 {
-    /// <summary>How many clients there are, each with its own session.</summary>
-    public int Clients { get; init; } = 64;
-
-    /// <summary>
-    /// How many concurrent callers share each client. Each caller has one call in flight. The client combines
-    /// single-operation calls into shared requests.
-    /// </summary>
-    public int Concurrency { get; init; } = 1;
-
-    /// <summary>How many operations one request has.</summary>
-    public int Bundle { get; init; } = 64;
-
-    /// <summary>How many bytes a written value has.</summary>
-    public int Payload { get; init; } = 16;
-
-    /// <summary>The percentage of operations that are reads.</summary>
-    public int Reads { get; init; }
-
-    /// <summary>
-    /// Whether reads go through PBFT's ordering like writes, and share requests with writes. Otherwise each request has
-    /// only reads or only writes, and the replicas answer the reads directly.
-    /// </summary>
-    public bool Ordered { get; init; }
-
-    /// <summary>How many keys there are. All are used equally often.</summary>
-    public int Keys { get; init; } = 100_000;
-
     /// <summary>How long to measure.</summary>
     public TimeSpan Duration { get; init; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>How many operations to measure; null to measure for <see cref="Duration"/> instead.</summary>
-    public long? Operations { get; init; }
-
     /// <summary>How long the clients run before anything is measured.</summary>
     public TimeSpan Warmup { get; init; } = TimeSpan.FromSeconds(2);
-
-    /// <summary>How many connections the clients share.</summary>
-    public int Connections { get; init; } = 4;
-
-    /// <summary>The seed of the clients' random choices.</summary>
-    public ulong Seed { get; init; } = 1;
 
     /// <summary>How many requests to measure; null if the time ends the measurement.</summary>
     public long? Requests => Operations is { } operations ? (operations + Bundle - 1) / Bundle : null;

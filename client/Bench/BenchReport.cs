@@ -1,67 +1,48 @@
 namespace OrleansPbft.ClientConsole.Bench;
 
 /// <summary>The results of a benchmark.</summary>
-internal sealed record BenchReport
+/// <param name="Concurrency">How many callers each client had.</param>
+/// <param name="Ordered">
+/// True if all reads went through PBFT's ordering like writes. Otherwise the clients first asked the replicas to answer
+/// reads directly.
+/// </param>
+/// <param name="Seconds">How long the measurement took.</param>
+/// <param name="ReadRequests">How the read requests were answered. Both counts are 0 if all reads were ordered.</param>
+/// <param name="LatencyMs">The latency of one request, from sending it to f + 1 equal replies.</param>
+/// <param name="Busy">How often the cluster was too busy for a request, which was then sent again.</param>
+/// <param name="EndedEarly">Why the benchmark ended early, as a sentence; null if it did not.</param>
+/// <param name="View">The view of the cluster afterwards; null if it is unknown.</param>
+/// <param name="StatusProblem">Why the status of the replicas is unknown; null if it is known.</param>
+/// <param name="Replicas">The status of the replicas afterwards.</param>
+internal sealed record BenchReport(
+    int Clients,
+    int Concurrency,
+    int Bundle,
+    int Payload,
+    int ReadPercent,
+    bool Ordered,
+    int Connections,
+    double Seconds,
+    long Reads,
+    long Writes,
+    long Requests,
+    BenchReadRequests ReadRequests,
+    BenchLatency LatencyMs,
+    IReadOnlyDictionary<string, long> Errors,
+    long Busy,
+    string? EndedEarly,
+    int N,
+    long? View,
+    string? StatusProblem,
+    IReadOnlyList<BenchReplica> Replicas
+)
 {
-    public required int Clients { get; init; }
-
-    /// <summary>How many callers each client had.</summary>
-    public int Concurrency { get; init; } = 1;
-
-    public required int Bundle { get; init; }
-
-    public required int Payload { get; init; }
-
-    public required int ReadPercent { get; init; }
-
-    /// <summary>
-    /// True if all reads went through PBFT's ordering like writes. Otherwise the clients first asked the replicas to
-    /// answer reads directly.
-    /// </summary>
-    public bool Ordered { get; init; }
-
-    public required int Connections { get; init; }
-
-    /// <summary>How long the measurement took.</summary>
-    public required double Seconds { get; init; }
-
     /// <summary>Operations that were answered.</summary>
     public long Operations => Reads + Writes;
-
-    public required long Reads { get; init; }
-
-    public required long Writes { get; init; }
-
-    public required long Requests { get; init; }
-
-    /// <summary>How the read requests were answered. Both counts are 0 if all reads were ordered.</summary>
-    public BenchReadRequests ReadRequests { get; init; } = new(0, 0);
 
     public double OperationsPerSecond => Seconds > 0 ? Operations / Seconds : 0;
 
     public double RequestsPerSecond => Seconds > 0 ? Requests / Seconds : 0;
-
-    /// <summary>The latency of one request, from sending it to f + 1 equal replies.</summary>
-    public required BenchLatency LatencyMs { get; init; }
-
-    public required IReadOnlyDictionary<string, long> Errors { get; init; }
-
-    /// <summary>How often the cluster was too busy for a request, which was then sent again.</summary>
-    public required long Busy { get; init; }
-
-    /// <summary>Why the benchmark ended early, as a sentence; null if it did not.</summary>
-    public string? EndedEarly { get; init; }
-
-    public required int N { get; init; }
-
-    /// <summary>The view of the cluster afterwards; null if it is unknown.</summary>
-    public required long? View { get; init; }
-
-    /// <summary>Why the status of the replicas is unknown; null if it is known.</summary>
-    public string? StatusProblem { get; init; }
-
-    /// <summary>The status of the replicas afterwards.</summary>
-    public required IReadOnlyList<BenchReplica> Replicas { get; init; }
 
     /// <summary>
     /// True if all n replicas executed the same requests and have the same state. A silent replica has no digest, so it

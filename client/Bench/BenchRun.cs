@@ -118,29 +118,28 @@ internal sealed class BenchRun(ClusterTarget target, BenchOptions options, Conso
             tally.AddErrors(counts);
 
         var (status, problem) = await SettleAsync();
-        return new()
-        {
-            Clients = options.Clients,
-            Concurrency = options.Concurrency,
-            Bundle = options.Bundle,
-            Payload = options.Payload,
-            ReadPercent = options.Reads,
-            Connections = _connections.Count,
-            Seconds = elapsed.TotalSeconds,
-            Reads = tally.Reads,
-            Writes = tally.Writes,
-            Ordered = options.Ordered,
-            ReadRequests = new(tally.QuorumReads, tally.OrderedReads),
-            Requests = tally.Requests,
-            LatencyMs = BenchLatency.Of(tally.Latency),
-            Errors = tally.Errors,
-            Busy = tally.Busy,
-            EndedEarly = endedEarly,
-            N = _clients[0].Cluster.Size.Replicas,
-            View = status?.View,
-            Replicas = [.. (status?.Replicas ?? []).Select(BenchReplica.Of)],
-            StatusProblem = problem,
-        };
+        return new(
+            Clients: options.Clients,
+            Concurrency: options.Concurrency,
+            Bundle: options.Bundle,
+            Payload: options.Payload,
+            ReadPercent: options.Reads,
+            Connections: _connections.Count,
+            Seconds: elapsed.TotalSeconds,
+            Reads: tally.Reads,
+            Writes: tally.Writes,
+            Ordered: options.Ordered,
+            ReadRequests: new(tally.QuorumReads, tally.OrderedReads),
+            Requests: tally.Requests,
+            LatencyMs: BenchLatency.Of(tally.Latency),
+            Errors: tally.Errors,
+            Busy: tally.Busy,
+            EndedEarly: endedEarly,
+            N: _clients[0].Cluster.Size.Replicas,
+            View: status?.View,
+            Replicas: [.. (status?.Replicas ?? []).Select(BenchReplica.Of)],
+            StatusProblem: problem
+        );
     }
 
     /// <summary>

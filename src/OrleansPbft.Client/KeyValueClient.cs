@@ -163,14 +163,6 @@ public sealed class KeyValueClient(IPbftClient client, string service = nameof(K
 /// <summary>The answer of a replicated key-value store.</summary>
 public readonly record struct KeyValueAnswer
 {
-    internal KeyValueAnswer(KeyValueResult result, View view, SequenceNumber sequence, ReplicaSet replicas)
-    {
-        Result = result;
-        View = view;
-        Sequence = sequence;
-        Replicas = replicas;
-    }
-
     /// <summary>The result of the operation.</summary>
     public KeyValueResult Result { get; internal init; }
 
@@ -210,8 +202,12 @@ public readonly record struct KeyValueAnswer
         ArgumentNullException.ThrowIfNull(answer);
         var data = PbftOperationException.ThrowUnlessDone(answer.Results[index]);
         return KeyValueResult.TryRead(data, out var result)
-            ? new(result, answer.View, answer.Sequence, answer.Replicas)
+            ? new()
             {
+                Result = result,
+                View = answer.View,
+                Sequence = answer.Sequence,
+                Replicas = answer.Replicas,
                 Path = answer.Path,
                 LedgerIndex = answer.Results[index].LedgerIndex,
             }

@@ -4,43 +4,29 @@ namespace OrleansPbft.Core;
 /// A READ-REPLY message: one replica's answer to a READ. <see cref="QuorumRead"/> explains when a client accepts the
 /// answers.
 /// </summary>
-internal sealed class ReadReply(
-    View view,
-    ClientId client,
-    long number,
-    SequenceNumber executed,
-    SequenceNumber prepared,
-    ReadStatus status,
-    ReadOnlyMemory<byte> results,
-    ReplicaId sender
+/// <param name="View">
+/// The sender's last active view. A client believes a view once f + 1 replicas have reached it.
+/// </param>
+/// <param name="Executed">The results come from the state right after the batch with this sequence number.</param>
+/// <param name="Prepared">
+/// The highest sequence number that the sender had prepared, in any view, when the read arrived. It is below
+/// <see cref="Executed"/> if the sender executed further batches before it answered.
+/// </param>
+/// <param name="Results">
+/// The results in their canonical encoding (<c>OperationResults</c>), or a busy replica's suggested delay
+/// (<see cref="RetryHint"/>).
+/// </param>
+internal sealed record ReadReply(
+    View View,
+    ClientId Client,
+    long Number,
+    SequenceNumber Executed,
+    SequenceNumber Prepared,
+    ReadStatus Status,
+    ReadOnlyMemory<byte> Results,
+    ReplicaId Sender
 )
 {
-    /// <summary>The sender's last active view. A client believes a view once f + 1 replicas have reached it.</summary>
-    public View View { get; } = view;
-
-    public ClientId Client { get; } = client;
-
-    public long Number { get; } = number;
-
-    /// <summary>The results come from the state right after the batch with this sequence number.</summary>
-    public SequenceNumber Executed { get; } = executed;
-
-    /// <summary>
-    /// The highest sequence number that the sender had prepared, in any view, when the read arrived. It is below
-    /// <see cref="Executed"/> if the sender executed further batches before it answered.
-    /// </summary>
-    public SequenceNumber Prepared { get; } = prepared;
-
-    public ReadStatus Status { get; } = status;
-
-    /// <summary>
-    /// The results in their canonical encoding (<c>OperationResults</c>), or a busy replica's suggested delay
-    /// (<see cref="RetryHint"/>).
-    /// </summary>
-    public ReadOnlyMemory<byte> Results { get; } = results;
-
-    public ReplicaId Sender { get; } = sender;
-
     /// <summary>
     /// Identifies the client's session key from which this reply's MAC key is derived, or is 0 if the reply must be
     /// signed. Not part of the message (<see cref="Read.KeyGeneration"/>).

@@ -37,24 +37,18 @@ internal static class ValueCorruptor
     }
 
     public static ReadReply With(this ReadReply reply, ReadOnlyMemory<byte> results) =>
-        new(
-            reply.View,
-            reply.Client,
-            reply.Number,
-            reply.Executed,
-            reply.Prepared,
-            reply.Status,
-            results,
-            reply.Sender
-        );
+        reply with
+        {
+            Results = results,
+        };
 
     /// <summary>Creates a reply to a read that claims other sequence numbers.</summary>
     public static ReadReply At(this ReadReply reply, SequenceNumber executed, SequenceNumber prepared) =>
-        new(reply.View, reply.Client, reply.Number, executed, prepared, reply.Status, reply.Results, reply.Sender);
-
-    public static Reply With(this Reply reply, ReadOnlyMemory<byte> results) =>
-        new(reply.View, reply.Request, reply.Sequence, reply.Status, results, reply.Sender)
+        reply with
         {
-            RequestDigest = reply.RequestDigest,
+            Executed = executed,
+            Prepared = prepared,
         };
+
+    public static Reply With(this Reply reply, ReadOnlyMemory<byte> results) => reply with { Results = results };
 }

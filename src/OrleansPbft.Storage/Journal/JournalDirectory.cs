@@ -116,7 +116,7 @@ internal sealed class JournalDirectory : IDisposable
             return new(
                 _newest,
                 new RecoveredRecords(_storage, layout, store, _cluster),
-                isNew: summary.Records == 0 && layout.Snapshot is null,
+                IsNew: summary.Records == 0 && layout.Snapshot is null,
                 layout.Torn
             );
         }

@@ -1,29 +1,23 @@
 namespace OrleansPbft.Storage;
 
 /// <summary>An opened journal, with the records that it contained.</summary>
-internal sealed class RecoveredJournal(
-    ReplicaJournal journal,
-    IEnumerable<JournalRecord> records,
-    bool isNew,
-    TornTail? torn
+/// <param name="Records">
+/// Everything that was durable, for <see cref="Replica.Recover"/>. Each enumeration reads the files again, and must end
+/// before anything is appended.
+/// </param>
+/// <param name="IsNew">
+/// True if the journal contains nothing of this replica: it never wrote here, or its journal was lost.
+/// </param>
+/// <param name="Torn">The incomplete write that was truncated when the journal was opened, or null.</param>
+internal sealed record RecoveredJournal(
+    ReplicaJournal Journal,
+    IEnumerable<JournalRecord> Records,
+    bool IsNew,
+    TornTail? Torn
 )
 {
-    public ReplicaJournal Journal { get; } = journal;
-
     /// <inheritdoc cref="ReplicaJournal.Rows"/>
     public IStateStorage State => Journal.Rows;
-
-    /// <summary>
-    /// Everything that was durable, for <see cref="Replica.Recover"/>. Each enumeration reads the files again, and must
-    /// end before anything is appended.
-    /// </summary>
-    public IEnumerable<JournalRecord> Records { get; } = records;
-
-    /// <summary>True if the journal contains nothing of this replica: it never wrote here, or its journal was lost.</summary>
-    public bool IsNew { get; } = isNew;
-
-    /// <summary>The incomplete write that was truncated when the journal was opened, or null.</summary>
-    public TornTail? Torn { get; } = torn;
 
     /// <inheritdoc cref="ReplicatedState.OptionsAt"/>
     public Func<SequenceNumber, ProtocolOptions>? OptionsAt { get; set; }

@@ -140,13 +140,7 @@ internal sealed class JournalInspector(IJournalStorage storage, IJournalStorage?
         }
 
         if (layout.Segments.Count == 0)
-            return new()
-            {
-                Directory = _storage.Name,
-                Health = JournalHealth.Empty,
-                Leftovers = layout.Leftovers,
-                Owner = owner,
-            };
+            return new(_storage.Name, JournalHealth.Empty, Owner: owner) { Leftovers = layout.Leftovers };
         var (segments, problem) = ReadSegments(layout);
         problem ??= FindProblem(layout, progress);
         var report = Report(
@@ -187,10 +181,8 @@ internal sealed class JournalInspector(IJournalStorage storage, IJournalStorage?
             inspected.Add(new(segments[i].Name, head.FencingToken, head.First, records, head.Length, used));
         }
 
-        return new()
+        return new(_storage.Name, health)
         {
-            Directory = _storage.Name,
-            Health = health,
             Cluster = segments is [var first, ..] ? first.Head.Cluster : null,
             Replica = segments is [var oldest, ..] ? oldest.Head.Replica : null,
             FencingToken = segments is [.., var last] ? last.Head.FencingToken : 0,

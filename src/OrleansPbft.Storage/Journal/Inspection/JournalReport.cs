@@ -1,30 +1,23 @@
 namespace OrleansPbft.Storage;
 
 /// <summary>What a <see cref="JournalInspector"/> found in a replica's journal.</summary>
-internal sealed record JournalReport
+/// <param name="Problem">What is wrong, with file and offset; null if nothing is.</param>
+/// <param name="Cluster">The cluster that the journal belongs to. Null if no segment is readable.</param>
+/// <param name="Replica">The replica that the journal belongs to. Null if no segment is readable.</param>
+/// <param name="FencingToken">The newest fencing token. 0 if no segment is readable.</param>
+/// <param name="Owner">Describes the last process that locked the journal. Null if there is no owner file.</param>
+internal sealed record JournalReport(
+    string Directory,
+    JournalHealth Health,
+    string? Problem = null,
+    ClusterId? Cluster = null,
+    ReplicaId? Replica = null,
+    long FencingToken = 0,
+    string? Owner = null,
+    InspectedSnapshot? Snapshot = null
+)
 {
-    public required string Directory { get; init; }
-
-    public required JournalHealth Health { get; init; }
-
-    /// <summary>What is wrong, with file and offset; null if nothing is.</summary>
-    public string? Problem { get; init; }
-
-    /// <summary>The cluster that the journal belongs to. Null if no segment is readable.</summary>
-    public ClusterId? Cluster { get; init; }
-
-    /// <summary>The replica that the journal belongs to. Null if no segment is readable.</summary>
-    public ReplicaId? Replica { get; init; }
-
-    /// <summary>The newest fencing token. 0 if no segment is readable.</summary>
-    public long FencingToken { get; init; }
-
-    /// <summary>Describes the last process that locked the journal. Null if there is no owner file.</summary>
-    public string? Owner { get; init; }
-
     public IReadOnlyList<InspectedSegment> Segments { get; init; } = [];
-
-    public InspectedSnapshot? Snapshot { get; init; }
 
     /// <summary>Obsolete segments and incomplete temporary files.</summary>
     public IReadOnlyList<string> Leftovers { get; init; } = [];
@@ -64,7 +57,6 @@ internal sealed record InspectedRecord(
 /// <summary>Describes the newest durable snapshot for display.</summary>
 internal sealed record InspectedSnapshot(SequenceNumber Sequence, Digest Digest);
 
-/// <summary>The condition of a journal.</summary>
 internal enum JournalHealth
 {
     /// <summary>There is no journal.</summary>

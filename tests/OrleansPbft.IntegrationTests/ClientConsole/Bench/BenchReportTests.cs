@@ -4,24 +4,28 @@ namespace OrleansPbft.ClientConsole.Tests.Bench;
 
 public sealed class BenchReportTests
 {
-    private static readonly BenchReport Report = new()
-    {
-        Clients = 2,
-        Bundle = 10,
-        Payload = 16,
-        ReadPercent = 50,
-        Connections = 1,
-        Seconds = 2,
-        Reads = 6_000,
-        Writes = 4_000,
-        Requests = 1_000,
-        LatencyMs = new(1, 2.5, 3, 4, 5),
-        Errors = new Dictionary<string, long>(),
-        Busy = 3,
-        N = 2,
-        View = 5,
-        Replicas = [new(0, "Normal", 77, "abcd"), new(1, "Normal", 77, "abcd")],
-    };
+    private static readonly BenchReport Report = new(
+        Clients: 2,
+        Concurrency: 1,
+        Bundle: 10,
+        Payload: 16,
+        ReadPercent: 50,
+        Ordered: false,
+        Connections: 1,
+        Seconds: 2,
+        Reads: 6_000,
+        Writes: 4_000,
+        Requests: 1_000,
+        ReadRequests: new(0, 0),
+        LatencyMs: new(1, 2.5, 3, 4, 5),
+        Errors: new Dictionary<string, long>(),
+        Busy: 3,
+        EndedEarly: null,
+        N: 2,
+        View: 5,
+        StatusProblem: null,
+        Replicas: [new(0, "Normal", 77, "abcd"), new(1, "Normal", 77, "abcd")]
+    );
 
     [Fact]
     public void The_report_shows_the_measurements()
