@@ -3,26 +3,12 @@ using Microsoft.Extensions.Logging.Abstractions;
 namespace OrleansPbft.Node;
 
 /// <summary>The resources that a <see cref="ReplicaHost"/> needs from the process that runs the replica.</summary>
-internal sealed record ReplicaResources
+internal sealed record ReplicaResources : LoopResources
 {
-    public required HostClock Clock { get; init; }
-
     /// <summary>Sends envelopes to peers and clients. Messages from the replica to itself bypass this sink.</summary>
     public required IEnvelopeSink Network { get; init; }
 
-    /// <inheritdoc cref="LoopContext.Wake"/>
-    public required Action Wake { get; init; }
-
-    /// <inheritdoc cref="LoopContext.RunInBackground"/>
-    public Action<Action> RunInBackground { get; init; } = static job => job();
-
-    /// <inheritdoc cref="LoopContext.RunAtLowPriority"/>
-    public Action<Action>? RunAtLowPriority { get; init; }
-
-    /// <summary>Runs trials and reads of grains; null to run them like other jobs, with no time limit.</summary>
-    public IServiceThread? ServiceThread { get; init; }
-
-    /// <summary>Lists the calls that the <see cref="ServiceThread"/> refuses. Any thread may call it.</summary>
+    /// <summary>Lists the calls that the <c>ServiceThread</c> refuses. Any thread may call it.</summary>
     public Func<QuarantineDocument[]> ListQuarantines { get; init; } = static () => [];
 
     /// <summary>Creates the observer, once the replica has recovered.</summary>
@@ -36,12 +22,6 @@ internal sealed record ReplicaResources
     public long StateCacheBytes { get; init; }
 
     public bool AllowsFaults { get; init; }
-
-    /// <inheritdoc cref="LoopContext.EnvelopesPerIteration"/>
-    public int EnvelopesPerIteration { get; init; } = LoopContext.DefaultEnvelopesPerIteration;
-
-    /// <inheritdoc cref="LoopContext.VerifiesInParallel"/>
-    public bool VerifiesInParallel { get; init; }
 
     /// <summary>Monitors the journal's disk; null if there is no such disk, or if it is not monitored.</summary>
     public DiskMonitor? Disk { get; init; }

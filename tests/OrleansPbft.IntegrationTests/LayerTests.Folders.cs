@@ -46,8 +46,8 @@ public sealed partial class LayerTests
             Replicas: . Epochs Grains Options OrleansCluster Routing Upgrades
             Routing: . Epochs Grains OrleansCluster Replicas Transport/ClientPort
             Transport: Transport/ClientPort Transport/ReplicaLinks
-            Transport/ClientPort: Transport
-            Transport/ReplicaLinks: Transport
+            Transport/ClientPort: . Transport
+            Transport/ReplicaLinks: . Transport
             Upgrades: .
             """,
     };

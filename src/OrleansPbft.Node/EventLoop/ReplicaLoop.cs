@@ -6,7 +6,7 @@ namespace OrleansPbft.Node;
 /// journal records durable with one flush, and only then sends.
 /// </summary>
 /// <remarks>
-/// The loop has no thread. After <see cref="LoopContext.Wake"/> and at <see cref="WakeAt"/>, its owner calls
+/// The loop has no thread. After <see cref="LoopResources.Wake"/> and at <see cref="WakeAt"/>, its owner calls
 /// <see cref="StepReplica"/>, <see cref="Accept"/>, <see cref="Append"/> and <see cref="Flush"/>, in this order. Those
 /// members and <see cref="Stop"/> are only for the owner. All others are thread-safe, and never wait for the disk.
 /// </remarks>

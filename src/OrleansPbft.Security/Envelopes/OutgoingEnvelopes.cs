@@ -203,7 +203,7 @@ internal sealed class OutgoingEnvelopes(
         if (
             sessions!.TryWriteTag(to, generation, envelope.AsSpan(0, writer.Position), envelope.AsSpan(writer.Position))
         )
-            Send(to, envelope);
+            to.Send(sink, envelope);
         else
             SignEach(pack, to);
         pack.Clear();
@@ -216,7 +216,7 @@ internal sealed class OutgoingEnvelopes(
     private void SignEach(OutgoingPack pack, in SessionParty to)
     {
         foreach (var (kind, body) in pack.Messages)
-            Send(to, signer.Sign(kind, body.Span));
+            to.Send(sink, signer.Sign(kind, body.Span));
     }
 
     /// <summary>
@@ -295,14 +295,6 @@ internal sealed class OutgoingEnvelopes(
                 envelopes[i]
             );
         }
-    }
-
-    private void Send(in SessionParty to, byte[] envelope)
-    {
-        if (to.IsClient)
-            sink.ToClient(to.Client, envelope);
-        else
-            sink.ToReplica(to.Replica, envelope, trace: default);
     }
 
     private Span<byte> Scratch(int bytes)

@@ -381,12 +381,7 @@ internal sealed class SessionKeys : IDisposable
             if (sink is null || outgoing is null)
                 return;
             foreach (var (to, envelope) in outgoing)
-            {
-                if (to.IsClient)
-                    sink.ToClient(to.Client, envelope);
-                else
-                    sink.ToReplica(to.Replica, envelope, trace: default);
-            }
+                to.Send(sink, envelope);
         }
     }
 }

@@ -23,6 +23,14 @@ internal readonly record struct SessionParty(bool IsClient, UInt128 Id)
     /// </summary>
     public bool IsBefore(in SessionParty other) => IsClient == other.IsClient ? Id < other.Id : !IsClient;
 
+    public void Send(IEnvelopeSink sink, ReadOnlyMemory<byte> envelope)
+    {
+        if (IsClient)
+            sink.ToClient(Client, envelope);
+        else
+            sink.ToReplica(Replica, envelope, trace: default);
+    }
+
     /// <summary>Writes role (u8) ‖ number or id (16 bytes, big-endian).</summary>
     public void Write(ref WireWriter writer)
     {

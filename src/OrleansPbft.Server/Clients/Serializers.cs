@@ -1,3 +1,4 @@
+using System.Text.Json.Serialization.Metadata;
 using Orleans.Serialization.Cloning;
 
 namespace OrleansPbft.Server;
@@ -14,39 +15,27 @@ internal struct DocumentSurrogate
     public byte[] Json;
 }
 
-[RegisterConverter]
-internal sealed class DocumentConverter
-    : IConverter<ReplicaStatusDocument, DocumentSurrogate>,
-        IConverter<FaultDocument, DocumentSurrogate>,
-        IConverter<MessageLogDocument, DocumentSurrogate>,
-        IConverter<TraceDocument, DocumentSurrogate>
+internal abstract class DocumentConverter<T>(JsonTypeInfo<T> json) : IConverter<T, DocumentSurrogate>
 {
-    public DocumentSurrogate ConvertToSurrogate(in ReplicaStatusDocument value) =>
-        new() { Json = JsonSerializer.SerializeToUtf8Bytes(value, StatusJson.Default.ReplicaStatusDocument) };
+    public DocumentSurrogate ConvertToSurrogate(in T value) =>
+        new() { Json = JsonSerializer.SerializeToUtf8Bytes(value, json) };
 
-    public DocumentSurrogate ConvertToSurrogate(in FaultDocument value) =>
-        new() { Json = JsonSerializer.SerializeToUtf8Bytes(value, FaultJson.Default.FaultDocument) };
-
-    public DocumentSurrogate ConvertToSurrogate(in TraceDocument value) =>
-        new() { Json = JsonSerializer.SerializeToUtf8Bytes(value, TraceJson.Default.TraceDocument) };
-
-    public DocumentSurrogate ConvertToSurrogate(in MessageLogDocument value) =>
-        new() { Json = JsonSerializer.SerializeToUtf8Bytes(value, StatusJson.Default.MessageLogDocument) };
-
-    MessageLogDocument IConverter<MessageLogDocument, DocumentSurrogate>.ConvertFromSurrogate(
-        in DocumentSurrogate surrogate
-    ) => JsonSerializer.Deserialize(surrogate.Json, StatusJson.Default.MessageLogDocument)!;
-
-    TraceDocument IConverter<TraceDocument, DocumentSurrogate>.ConvertFromSurrogate(in DocumentSurrogate surrogate) =>
-        JsonSerializer.Deserialize(surrogate.Json, TraceJson.Default.TraceDocument)!;
-
-    ReplicaStatusDocument IConverter<ReplicaStatusDocument, DocumentSurrogate>.ConvertFromSurrogate(
-        in DocumentSurrogate surrogate
-    ) => JsonSerializer.Deserialize(surrogate.Json, StatusJson.Default.ReplicaStatusDocument)!;
-
-    FaultDocument IConverter<FaultDocument, DocumentSurrogate>.ConvertFromSurrogate(in DocumentSurrogate surrogate) =>
-        JsonSerializer.Deserialize(surrogate.Json, FaultJson.Default.FaultDocument)!;
+    public T ConvertFromSurrogate(in DocumentSurrogate surrogate) => JsonSerializer.Deserialize(surrogate.Json, json)!;
 }
+
+[RegisterConverter]
+internal sealed class StatusConverter()
+    : DocumentConverter<ReplicaStatusDocument>(StatusJson.Default.ReplicaStatusDocument);
+
+[RegisterConverter]
+internal sealed class TraceConverter() : DocumentConverter<TraceDocument>(TraceJson.Default.TraceDocument);
+
+[RegisterConverter]
+internal sealed class MessageLogConverter()
+    : DocumentConverter<MessageLogDocument>(StatusJson.Default.MessageLogDocument);
+
+[RegisterConverter]
+internal sealed class FaultConverter() : DocumentConverter<FaultDocument>(FaultJson.Default.FaultDocument);
 
 [RegisterCopier]
 internal sealed class StatusCopier : ShallowCopier<ReplicaStatusDocument>;

@@ -14,7 +14,7 @@ internal sealed class ClientPort(
     IMeterFactory meters,
     CoalescingTimeProvider time,
     ILogger<ClientPort> log
-) : IHostedLifecycleService
+) : LifecycleService
 {
     private const int MaxOffenders = 4096;
 
@@ -76,23 +76,13 @@ internal sealed class ClientPort(
     }
 
     /// <summary>Accepts no more connections, and closes all that are open.</summary>
-    public Task StoppingAsync(CancellationToken cancellationToken)
+    public override Task StoppingAsync(CancellationToken cancellationToken)
     {
         _isStopping = true;
         foreach (var connection in _connections.Keys)
             connection.BeginClose(CloseCause.Shutdown);
         return Task.CompletedTask;
     }
-
-    public Task StartingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     private async Task ServeAsync(string name, Caller caller, WebSocket socket, IClientGateway gateway)
     {

@@ -4,7 +4,7 @@ namespace OrleansPbft.Server;
 /// The <see cref="ReplicaLink"/>s of one replica, with mutually authenticated TLS. The peers can change with each
 /// epoch. Thread-safe. The methods that the replica calls never wait.
 /// </summary>
-internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
+internal sealed class ReplicaLinks : LifecycleService, IDisposable
 {
     private readonly ReplicaLinkOptions _options;
     private readonly ReplicaLinkMetrics _metrics;
@@ -162,25 +162,17 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
         await _port.HandleAsync(context, _current);
     }
 
-    public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public Task StartingAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
     /// <summary>
     /// Closes all links. This runs after a stopping primary has used them to ask for a view change, and before the web
     /// server waits for its connections to end.
     /// </summary>
-    public Task StoppingAsync(CancellationToken cancellationToken)
+    public override Task StoppingAsync(CancellationToken cancellationToken)
     {
         Stop();
         return Task.CompletedTask;
     }
 
-    public Task StoppedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public async Task StopAsync(CancellationToken cancellationToken) =>
+    public override async Task StopAsync(CancellationToken cancellationToken) =>
         // The wait is limited, so that an unanswered connection attempt does not delay the shutdown.
         await await Task.WhenAny(Stop(), Task.Delay(LinkConnection.CloseTimeout, _time, cancellationToken));
 

@@ -23,7 +23,7 @@ internal sealed class NodeDriver(VirtualTime time, LoopOptions options, HostCloc
     /// <summary>Stops the node as a crash would: scheduled steps, flushes and jobs never run.</summary>
     public void Stop() => _isStopped = true;
 
-    /// <inheritdoc cref="LoopContext.RunInBackground"/>
+    /// <inheritdoc cref="LoopResources.RunInBackground"/>
     public void RunInBackground(Action job) => After(options.JobTime, () =>
         {
             if (!_isStopped)
