@@ -11,7 +11,6 @@ internal sealed class BenchGate(TimeProvider time, long end, long left)
 
     public static BenchGate For(long requests, TimeProvider time) => new(time, long.MaxValue, requests);
 
-    /// <summary>True if the time is up.</summary>
     public bool IsOver => time.GetTimestamp() >= end;
 
     /// <summary>Returns true if one more request may begin, and counts it.</summary>

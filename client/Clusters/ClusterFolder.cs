@@ -12,7 +12,6 @@ internal sealed class ClusterFolder(DirectoryInfo directory)
 
     public DirectoryInfo Root => directory;
 
-    /// <summary>The path of the file that stores the <see cref="LaunchSettings"/>.</summary>
     public string LaunchFile => Path.Combine(directory.FullName, "launch.json");
 
     /// <summary>True if there is a member's folder.</summary>

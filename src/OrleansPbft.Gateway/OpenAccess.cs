@@ -20,7 +20,6 @@ internal enum OpenAccess
     All = ClientPort | HttpApi | OrleansPorts,
 }
 
-/// <summary>Reads the setting for <see cref="OpenAccess"/>.</summary>
 internal static class OpenAccessSetting
 {
     /// <summary>What the silo opens to callers without a token (see <c>pbft docs http-security</c>).</summary>

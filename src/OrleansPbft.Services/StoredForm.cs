@@ -134,7 +134,6 @@ internal static class StoredForm
         public bool IsNil => reader.NextCode == MessagePackCode.Nil;
     }
 
-    /// <summary>Returns the key of a message without its label.</summary>
     public static ReadOnlySpan<byte> WithoutLabel(ReadOnlySpan<byte> key) =>
         key is [(byte)LabelMark, ..] ? key[(key.IndexOf((byte)':') + 1)..] : key;
 

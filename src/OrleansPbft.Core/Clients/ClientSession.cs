@@ -421,7 +421,6 @@ internal sealed class ClientSession
     }
 }
 
-/// <summary>The options of a client session.</summary>
 internal sealed record ClientSessionOptions
 {
     public required ClusterSize Cluster { get; init; }

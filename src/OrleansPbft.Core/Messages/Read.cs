@@ -44,7 +44,6 @@ internal sealed class Read(
     /// </summary>
     public SequenceNumber? WaitedFor { get; private init; }
 
-    /// <summary>Returns a copy that has <see cref="WaitedFor"/>.</summary>
     public Read AfterWaitingFor(SequenceNumber prepared) =>
         new(Client, Number, Operations, Envelope) { KeyGeneration = KeyGeneration, WaitedFor = prepared };
 

@@ -73,7 +73,6 @@ internal sealed class StateDownload
     public SequenceNumber Since =>
         _phase <= ChunkKind.Changes && _stored?.Sequence < Sequence ? _stored.Value.Sequence : Sequence;
 
-    /// <summary>True if <see cref="Walk"/> has something to do.</summary>
     public bool CanWalk =>
         _phase == ChunkKind.Changes
             ? _chain is [.., var next] && _arrived.ContainsKey(next.Id.Sequence.Value) && _hashing?.IsDone != false

@@ -1,6 +1,5 @@
 namespace OrleansPbft.Node;
 
-/// <summary>The kinds of <see cref="Account"/>.</summary>
 internal enum AccountKind
 {
     /// <summary>The replica's own work, and messages that agreement needs. Nobody is throttled for these.</summary>

@@ -5,7 +5,6 @@ internal sealed class Prng(ulong seed)
 {
     private Xoshiro _bits = new(SplitMix(ref seed), SplitMix(ref seed), SplitMix(ref seed), SplitMix(ref seed));
 
-    /// <summary>The next 64 bits.</summary>
     public ulong Next() => _bits.Next();
 
     /// <summary>A random number from <paramref name="min"/> to <paramref name="max"/>, both included.</summary>

@@ -49,7 +49,6 @@ internal sealed class AccessRule
     /// <summary>For each <c>[Authorize]</c>, the roles of which a client needs one; empty if a name will do.</summary>
     public IEnumerable<string[]> Roles => _roles.Select(static rule => rule.Roles);
 
-    /// <summary>True if the method has an <see cref="AllowWhenFullAttribute"/>.</summary>
     public bool IsAllowedWhenFull { get; }
 
     /// <summary>True if every client may call the method only because no attribute says who may.</summary>

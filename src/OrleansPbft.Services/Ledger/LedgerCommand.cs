@@ -29,7 +29,6 @@ internal closed record LedgerCommand
     public byte[] Encode() => JsonSerializer.SerializeToUtf8Bytes(this, LedgerJson.Default.LedgerCommand);
 }
 
-/// <summary>Queries the <see cref="LedgerRange"/>.</summary>
 internal sealed record ReadLedgerRange : LedgerCommand;
 
 /// <summary>

@@ -11,13 +11,10 @@ namespace OrleansPbft.Node;
 /// </remarks>
 internal sealed class ReplicaTimelines
 {
-    /// <summary>How many of the newest slots are kept.</summary>
     public const int SlotsKept = 256;
 
-    /// <summary>How many of the newest view changes are kept.</summary>
     public const int ViewChangesKept = 32;
 
-    /// <summary>How many of the newest checkpoints are kept.</summary>
     public const int CheckpointsKept = 64;
 
     // If more requests than this wait, the arrival times of some are forgotten.

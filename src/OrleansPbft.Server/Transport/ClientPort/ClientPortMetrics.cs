@@ -1,6 +1,5 @@
 namespace OrleansPbft.Server;
 
-/// <summary>The metrics of the <see cref="ClientPort"/>.</summary>
 internal sealed class ClientPortMetrics(Meter meter)
 {
     private static readonly string[] RejectNames = Enum.GetNames<RejectReason>();

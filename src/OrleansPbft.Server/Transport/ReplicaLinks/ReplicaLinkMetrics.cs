@@ -1,6 +1,5 @@
 namespace OrleansPbft.Server;
 
-/// <summary>The metrics of each <see cref="ReplicaLink"/>.</summary>
 internal sealed class ReplicaLinkMetrics(Meter meter)
 {
     private readonly TaggedCounter _open = new TaggedCounter(

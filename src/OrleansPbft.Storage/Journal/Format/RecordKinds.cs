@@ -23,7 +23,6 @@ internal static class RecordKinds
     /// <summary>A flag on a record that was copied from an earlier segment, so that the earlier segment can be deleted.</summary>
     public const byte Repeated = 0x80;
 
-    /// <summary>Returns true for records that replicas append.</summary>
     public static bool IsOfReplica(byte kind) =>
         kind != (byte)JournalRecordKind.None && Enum.IsDefined((JournalRecordKind)kind);
 
