@@ -466,12 +466,8 @@ internal static class KeysCommand
     )
     {
         var all = new List<ListedEntry>();
-        ListedEntry[] more;
-        do
-        {
-            more = await list.ListAsync(new(all.LastOrDefault()?.Client ?? "", isInherited), cancelled);
+        while (await list.ListAsync(new(all.LastOrDefault()?.Client ?? "", isInherited), cancelled) is [_, ..] more)
             all.AddRange(more);
-        } while (more.Length > 0);
         return all;
     }
 

@@ -14,7 +14,13 @@ internal static class MigrationCommand
         {
             var (type, key) = (parse.GetRequiredValue(grain), parse.GetValue(after));
             if (context.Options.CircleOf(parse) is null && member.NamesSilo(parse))
-                return Show(await FetchAsync(member.SiloOf(parse), type, key, cancelled));
+            {
+                var query = key is null ? "" : $"?after={Uri.EscapeDataString(key)}";
+                var path = $"/v1/grains/{Uri.EscapeDataString(type)}/migration{query}";
+                var json = GrainClient.Json.GetTypeInfo<MigrationStatus>();
+                return Show(await SiloHttp.GetAsync(member.SiloOf(parse), path, json, cancelled));
+            }
+
             var grains = await context.ConnectToGrainsAsync(parse, cancelled);
             return Show(await grains.ReadAsync<MigrationStatus>(GrainCall.GetMigrationStatus(type, key), cancelled));
         });
@@ -44,18 +50,4 @@ internal static class MigrationCommand
     private static string Describe(FailedMigration failure) =>
         $"{failure.Key}  {(failure.Migration == 0 ? "purge" : $"migration {failure.Migration}")}: "
         + (failure.Error ?? "This key may not read why. A member's operator can.");
-
-    private static Task<MigrationStatus> FetchAsync(
-        Uri silo,
-        string type,
-        string? after,
-        CancellationToken cancelled
-    ) =>
-        SiloHttp.GetAsync(
-            silo,
-            $"/v1/grains/{Uri.EscapeDataString(type)}/migration"
-                + (after is null ? "" : $"?after={Uri.EscapeDataString(after)}"),
-            GrainClient.Json.GetTypeInfo<MigrationStatus>(),
-            cancelled
-        );
 }

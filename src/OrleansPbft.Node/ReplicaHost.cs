@@ -113,18 +113,8 @@ internal sealed class ReplicaHost : IDisposable
         Loop.Deliver(isOfOtherEpoch ? envelope with { Verified = null } : envelope);
     }
 
-    /// <inheritdoc cref="Replica.StableState"/>
-    public StateSnapshot? StableState
-    {
-        get
-        {
-            lock (Loop.Stepping)
-                return _machine.StableState;
-        }
-    }
-
     /// <summary>
-    /// Keeps the <see cref="StableState"/> readable until the lease is disposed of. Returns null if there is no stable
+    /// Keeps the stable state readable until the lease is disposed of. Returns null if there is no stable
     /// state, or if the replica has halted.
     /// </summary>
     public StateLease? LeaseStableState()
@@ -160,9 +150,6 @@ internal sealed class ReplicaHost : IDisposable
 
     /// <summary>Makes the replica ask for a view change, if it is the primary.</summary>
     public void Resign() => Loop.Post(Input.Resign);
-
-    /// <inheritdoc cref="InputKind.CheckpointRequested"/>
-    public void RequestCheckpoint(SequenceNumber covered) => Loop.Post(Input.CheckpointRequested(covered));
 
     public void OnGone(ReplicaId peer)
     {

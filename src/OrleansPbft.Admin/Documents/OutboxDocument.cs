@@ -46,21 +46,16 @@ internal sealed record OutboxEndRequest(Guid[] Ids, string Reason)
 {
     public const string Path = "/v1/outbox/end";
 
-    /// <summary>Ends the requests page by page, as the silo's operator, and returns those that were waiting.</summary>
+    /// <summary>Ends the requests page by page, as the silo's operator.</summary>
     /// <param name="onPage">Gets the ended requests of each page, which are final even if a later page fails.</param>
-    public async Task<List<Guid>> SendAsync(Uri silo, Action<Guid[]> onPage, CancellationToken cancelled)
+    public async Task SendAsync(Uri silo, Action<Guid[]> onPage, CancellationToken cancelled)
     {
-        List<Guid> ended = [];
         foreach (var page in Ids.Chunk(OutboxDocument.PageSize))
         {
             var body = JsonSerializer.SerializeToUtf8Bytes(new(page, Reason), StatusJson.Default.OutboxEndRequest);
             var answer = await SiloHttp.AskAsync(HttpMethod.Post, silo, Path, body, cancelled);
-            var ofPage = SiloHttp.Read(answer, StatusJson.Default.OutboxEndAnswer, silo, Path, isOfChange: true).Ended;
-            ended.AddRange(ofPage);
-            onPage(ofPage);
+            onPage(SiloHttp.Read(answer, StatusJson.Default.OutboxEndAnswer, silo, Path, isOfChange: true).Ended);
         }
-
-        return ended;
     }
 }
 

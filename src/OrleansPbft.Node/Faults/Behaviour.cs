@@ -67,8 +67,8 @@ internal abstract class Behaviour(BehaviourContext context)
     }
 
     /// <summary>Adds the envelopes that the faulty replica sends when it should relay another party's envelope.</summary>
-    public void Relay(ReplicaId to, ReadOnlyMemory<byte> envelope, ICollection<PeerEnvelope> envelopes) =>
-        DistortRelay(to, envelope, envelopes);
+    public virtual void Relay(ReplicaId to, ReadOnlyMemory<byte> envelope, ICollection<PeerEnvelope> envelopes) =>
+        Post(to, envelope, envelopes);
 
     /// <summary>
     /// Adds the envelopes that the faulty replica sends in place of correct replies. They are authenticated together.
@@ -122,13 +122,6 @@ internal abstract class Behaviour(BehaviourContext context)
         foreach (var peer in to)
             Post(peer, honest, envelopes);
     }
-
-    /// <summary>Adds the envelopes that go to a peer instead of another party's envelope.</summary>
-    protected virtual void DistortRelay(
-        ReplicaId to,
-        ReadOnlyMemory<byte> envelope,
-        ICollection<PeerEnvelope> envelopes
-    ) => Post(to, envelope, envelopes);
 
     /// <summary>What a client receives instead of a reply; null for nothing.</summary>
     protected virtual Reply? Distort(Reply reply) => reply;

@@ -9,15 +9,6 @@ namespace OrleansPbft.Node;
 /// <remarks>Thread-safe, and bounded in size.</remarks>
 internal sealed class ProtocolHistory
 {
-    /// <summary>How many of the newest sequence numbers are kept.</summary>
-    public const int SlotsKept = ReplicaTimelines.SlotsKept;
-
-    /// <summary>How many of the newest view changes are kept.</summary>
-    public const int ViewChangesKept = ReplicaTimelines.ViewChangesKept;
-
-    /// <summary>How many of the newest checkpoints are kept.</summary>
-    public const int CheckpointsKept = ReplicaTimelines.CheckpointsKept;
-
     /// <summary>How many of the newest events are kept, for all replicas of this process together.</summary>
     public const int EventsKept = 1024;
 
@@ -166,9 +157,9 @@ internal sealed class ProtocolHistory
         var checkpoints = new List<(long Key, long Began)>();
         foreach (var replica in _timelines)
             replica?.CollectTo(slots, views, checkpoints);
-        return Join(TraceDocument.RequestKind, slots, SlotsKept)
-            .Concat(Join(TraceDocument.ViewChangeKind, views, ViewChangesKept))
-            .Concat(Join(TraceDocument.CheckpointKind, checkpoints, CheckpointsKept));
+        return Join(TraceDocument.RequestKind, slots, ReplicaTimelines.SlotsKept)
+            .Concat(Join(TraceDocument.ViewChangeKind, views, ReplicaTimelines.ViewChangesKept))
+            .Concat(Join(TraceDocument.CheckpointKind, checkpoints, ReplicaTimelines.CheckpointsKept));
 
         static IEnumerable<(string Kind, long Key, long Began)> Join(
             string kind,

@@ -127,7 +127,7 @@ internal sealed class BackupSource(
             .All.Select(static host => host.Inspect(static replica => replica.LastExecuted.Plus(replica.InFlight)))
             .Aggregate(SequenceNumber.Zero.Next, SequenceNumber.Max);
         foreach (var replica in nodes.All)
-            replica.RequestCheckpoint(wanted);
+            replica.Loop.Post(Input.CheckpointRequested(wanted));
         await WaitUntilStableAsync(wanted, cancellationToken);
         return wanted;
     }

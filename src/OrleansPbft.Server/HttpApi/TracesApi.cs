@@ -4,7 +4,7 @@ namespace OrleansPbft.Server;
 internal static class TracesApi
 {
     private const int MaxLimit =
-        ProtocolHistory.SlotsKept + ProtocolHistory.ViewChangesKept + ProtocolHistory.CheckpointsKept;
+        ReplicaTimelines.SlotsKept + ReplicaTimelines.ViewChangesKept + ReplicaTimelines.CheckpointsKept;
 
     private static readonly string[] Kinds =
     [
@@ -78,9 +78,9 @@ internal static class TracesApi
         var detail =
             id == TraceDocument.Last
                 ? "There is no trace of a request yet. Put a key first."
-                : $"There is no trace '{id}' here. The silo keeps the newest {ProtocolHistory.SlotsKept} sequence numbers (such as n17), "
-                    + $"{ProtocolHistory.ViewChangesKept} view changes (such as v3) and "
-                    + $"{ProtocolHistory.CheckpointsKept} checkpoints (such as c128) since its start. {TraceListDocument.Path} lists them, and 'last' is the newest request.";
+                : $"There is no trace '{id}' here. The silo keeps the newest {ReplicaTimelines.SlotsKept} sequence numbers (such as n17), "
+                    + $"{ReplicaTimelines.ViewChangesKept} view changes (such as v3) and "
+                    + $"{ReplicaTimelines.CheckpointsKept} checkpoints (such as c128) since its start. {TraceListDocument.Path} lists them, and 'last' is the newest request.";
         return ProblemMapper.Answer(StatusCodes.Status404NotFound, "not-found", detail);
     }
 }

@@ -13,9 +13,6 @@ internal sealed class StatusCollector(
     ReplicaSilos silos
 )
 {
-    /// <summary>The state of a replica that does not answer.</summary>
-    public const string Silent = ReplicaStatusDocument.Silent;
-
     private static readonly TimeSpan AnswerTimeout = TimeSpan.FromSeconds(2);
 
     private readonly string _bootId = Guid.NewGuid().ToString("N")[..8];
@@ -30,7 +27,7 @@ internal sealed class StatusCollector(
         // Report the highest view that f + 1 replicas have reached. If only this silo's own replica can be asked, its
         // view is trusted.
         var views = replicas
-            .Where(static replica => replica.State != Silent)
+            .Where(static replica => replica.State != ReplicaStatusDocument.Silent)
             .Select(static replica => replica.View)
             .OrderDescending()
             .ToArray();
@@ -85,7 +82,7 @@ internal sealed class StatusCollector(
             time,
             cancellationToken
         );
-        status ??= ReplicaStatusDocument.Without(id.Index, Silent) with
+        status ??= ReplicaStatusDocument.Without(id.Index, ReplicaStatusDocument.Silent) with
         {
             Member = cluster.NameOf(id),
             HasNoSilo = !cluster.Hosted.Contains(id) && silos.TryFind(id, cluster) is null,

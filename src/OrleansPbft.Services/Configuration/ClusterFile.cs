@@ -184,14 +184,10 @@ internal sealed class ClusterFile
         Read(path, json => Parse(json, allowsUnsigned));
 
     /// <summary>
-    /// Reads and verifies a file that is needed only for its public keys, for example to verify receipts. Receipts stay
-    /// valid for ever, so this also accepts the files of 1.0.0-rc.3, which differ only in their version number.
+    /// Parses and verifies a file that is needed only for its public keys, for example to verify receipts. Receipts
+    /// stay valid for ever, so this also accepts the files of 1.0.0-rc.3, which differ only in their version number.
     /// No replica may run with the result.
     /// </summary>
-    /// <inheritdoc cref="Load" path="/exception"/>
-    public static ClusterFile LoadTrustAnchor(string path) => Read(path, ParseTrustAnchor);
-
-    /// <inheritdoc cref="LoadTrustAnchor"/>
     public static ClusterFile ParseTrustAnchor(string json) => Of(Decode(json, acceptsRc3: true));
 
     /// <summary>True for a saved response to <c>GET /v1/cluster</c>, which people also call cluster.json.</summary>

@@ -89,11 +89,11 @@ public sealed class ReceiptApiTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
     public async Task A_history_is_refused_until_the_replica_has_repaired_its_state()
     {
         await using var damaged = await LedgerSilo.StartAsync();
-        while (damaged.Replicas.Any(static replica => replica.StableState is null))
+        while (damaged.Replicas.Any(static replica => replica.Inspect(static machine => machine.StableState) is null))
             await damaged.PutAsync("h", "1");
         foreach (var replica in damaged.Replicas)
         {
-            var storage = replica.StableState!.Storage;
+            var storage = replica.Inspect(static machine => machine.StableState)!.Storage;
             await damaged.SetFaultAsync(replica.Id.Index, "crash"); // so that the repair waits
             _ = replica.Monitor.GetStatus(); // waits for an iteration that has begun
             storage.ReportDamage();

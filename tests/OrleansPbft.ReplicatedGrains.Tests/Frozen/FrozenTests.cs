@@ -177,7 +177,9 @@ public sealed class FrozenTests : IDisposable
 
         // Only the client that had the role may shred.
         await Assert.ThrowsAsync<UnauthorizedAccessException>(grains.GetGrain<IArchive>("second").Shred);
-        grains.Client = ClusterFile.LoadTrustAnchor(PathOf(release, "cluster.json")).Current.RoleAuthority.Single();
+        grains.Client = ClusterFile
+            .ParseTrustAnchor(File.ReadAllText(PathOf(release, "cluster.json")))
+            .Current.RoleAuthority.Single();
         await grains.GetGrain<IArchive>("second").Shred();
         Assert.Equal(archive[..3], await grains.GetGrain<IArchive>("second").Describe());
     }
@@ -189,7 +191,9 @@ public sealed class FrozenTests : IDisposable
         var import = ImportTests.CreateImport(Grains, "domain=museum roles=keeper", new KeyValueStore());
         var grains = new ReplicatedGrainTester(Grains)
         {
-            Client = ClusterFile.LoadTrustAnchor(PathOf(Rc3, "cluster.json")).Current.RoleAuthority.Single(),
+            Client = ClusterFile
+                .ParseTrustAnchor(File.ReadAllText(PathOf(Rc3, "cluster.json")))
+                .Current.RoleAuthority.Single(),
         };
 
         grains.Import(ImportTests.Export(import.Run(export).State));
@@ -240,7 +244,7 @@ public sealed class FrozenTests : IDisposable
     {
         var directory = new DirectoryStorage(Unpack(Rc3));
         var (cluster, journal) = (Path.Combine(_copy, "cluster.json"), Path.Combine(_copy, "epoch-2"));
-        var known = ClusterFile.LoadTrustAnchor(cluster);
+        var known = ClusterFile.ParseTrustAnchor(File.ReadAllText(cluster));
         using var votingKey = KeyPair.Create(); // the archive has no private keys
         directory.WriteText(ConfigFolder.VotingKey, votingKey.ToPem());
         using var recovery = new RecoveryStorage();
@@ -294,7 +298,7 @@ public sealed class FrozenTests : IDisposable
     [Fact]
     public void A_newer_journal_is_refused_by_its_version_and_stays_untouched()
     {
-        var file = ClusterFile.LoadTrustAnchor(PathOf(Rc3, "cluster.json"));
+        var file = ClusterFile.ParseTrustAnchor(File.ReadAllText(PathOf(Rc3, "cluster.json")));
         var journal = Path.Combine(Unpack(Rc3), $"epoch-{file.Current.Epoch}");
         foreach (
             var segment in Directory

@@ -5,11 +5,8 @@ internal class Silent(BehaviourContext context) : Behaviour(context)
 {
     protected override void Distort(ReplicaSet to, in Effect effect, ICollection<PeerEnvelope> envelopes) => Act();
 
-    protected override void DistortRelay(
-        ReplicaId to,
-        ReadOnlyMemory<byte> envelope,
-        ICollection<PeerEnvelope> envelopes
-    ) => Act();
+    public override void Relay(ReplicaId to, ReadOnlyMemory<byte> envelope, ICollection<PeerEnvelope> envelopes) =>
+        Act();
 
     protected override Reply? Distort(Reply reply)
     {

@@ -21,11 +21,7 @@ internal sealed class Stuck(BehaviourContext context) : Behaviour(context)
             Post(peer, first, envelopes);
     }
 
-    protected override void DistortRelay(
-        ReplicaId to,
-        ReadOnlyMemory<byte> envelope,
-        ICollection<PeerEnvelope> envelopes
-    )
+    public override void Relay(ReplicaId to, ReadOnlyMemory<byte> envelope, ICollection<PeerEnvelope> envelopes)
     {
         if (_first.TryGetValue(OfRelays, out var first))
             Act();

@@ -91,7 +91,7 @@ public sealed class RestartTests : IAsyncDisposable
         await TestSilo.Eventually(async () =>
         {
             status = await collector.ReadAsync(TestContext.Current.CancellationToken);
-            return status.Replicas.All(static replica => replica.State != StatusCollector.Silent);
+            return status.Replicas.All(static replica => replica.State != ReplicaStatusDocument.Silent);
         });
         var findings = Doctor.Examine(status);
         Assert.All(status.Replicas, static replica =>

@@ -322,9 +322,10 @@ public sealed class OutboxTests
         Assert.Equal(Buyer.Timeout, oldest[1].Deadline - oldest[1].Sent);
 
         var ids = Array.ConvertAll(oldest, static request => request.Id);
-        var ended = await new OutboxEndRequest([.. ids, failing, Guid.Empty], "Closed.").SendAsync(
+        List<Guid> ended = [];
+        await new OutboxEndRequest([.. ids, failing, Guid.Empty], "Closed.").SendAsync(
             address,
-            static _ => { },
+            ended.AddRange,
             Cancelled
         );
 
