@@ -145,8 +145,8 @@ internal sealed class KeyThief(EpochRun run)
             View.Initial,
             read.Client,
             read.Number,
-            executed: new(1 << 30),
-            prepared: default,
+            Executed: new(1 << 30),
+            Prepared: default,
             ReadStatus.Answered,
             results,
             signer.Replica
