@@ -26,9 +26,7 @@ public sealed partial class ShortPathTests
 
         string[] mentions =
         [
-            .. from page in pages
-            from match in OlderFormat().Matches(Read(page))
-            select $"{page}: {match.Value}",
+            .. from page in pages from match in OlderFormat().Matches(Read(page)) select $"{page}: {match.Value}",
         ];
 
         Assert.NotEmpty(pages);
