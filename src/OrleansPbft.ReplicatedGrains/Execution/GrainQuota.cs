@@ -25,9 +25,10 @@ internal readonly struct GrainQuota(RunningCall call)
         var erases = ServiceState.DeletedPrefixesIn(changes).Any();
         foreach (var (before, after) in changes)
         {
-            var kind = GrainRows.KindOf(Encoding.UTF8.GetString(after.KeySpan));
-            if (kind?.Prefix == EventLog.MarkerPrefix && format.JoinsRows)
-                continue; // a deletion moves the marker there from the metadata
+            var key = Encoding.UTF8.GetString(after.KeySpan);
+            var kind = GrainRows.KindOf(key);
+            if (kind?.Prefix == EventLog.MarkerPrefix && format.JoinsRows && key[kind.Prefix.Length] != '~')
+                continue; // a deletion moves a grain's marker there from its metadata
             var rule = kind?.Quota ?? InQuota.Counted;
             erases |= rule == InQuota.Deletion;
             if (rule == InQuota.Counted && after.KeySpan is not [OrderedStore.HiddenMark, ..])

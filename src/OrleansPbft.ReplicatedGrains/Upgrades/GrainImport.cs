@@ -103,6 +103,8 @@ internal sealed class GrainImport(
         if (entry.KeySpan is [OrderedStore.HiddenMark, _, ..])
         {
             _hidden.Add(entry.KeySpan[1..].ToArray());
+            if (entry.KeySpan[1] is not ((byte)'~' or ServiceState.FurtherPart)) // joined rows are exported as two lines
+                _hidden.Add([.. Encoding.UTF8.GetBytes(GrainMetadata.Prefix), .. entry.KeySpan[1..]]);
             return;
         }
 

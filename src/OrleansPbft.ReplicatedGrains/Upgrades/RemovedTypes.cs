@@ -71,14 +71,18 @@ internal sealed class RemovedTypes(ServiceState state, GrainClasses classes)
                 || Array.Exists(call.Runner.Features, feature => feature.TryDeleteOneOf(call, type))
             )
                 continue;
-            foreach (var start in Prefixes.Select(prefix => prefix + type))
-            {
-                state.Delete(start);
-                if (state.Keys($"{start}/").Any())
-                    state.DeletePrefix($"{start}/");
-            }
-
+            Hide(type);
             return;
+        }
+    }
+
+    public void Hide(string type)
+    {
+        foreach (var start in Prefixes.Select(prefix => prefix + type))
+        {
+            state.Delete(start);
+            if (state.Keys($"{start}/").Any())
+                state.DeletePrefix($"{start}/");
         }
     }
 

@@ -12,6 +12,8 @@ public sealed class JoinedRowTests
 
     private static readonly string[] Keys = ["", "a", "b/c", "\uFFFD", "😀"];
 
+    private static readonly GrainClasses NoClasses = new([], new ServiceCollection().BuildServiceProvider());
+
     /// <summary>The grains grow, shrink, publish, are erased, deleted and made again, so they move between both layouts.</summary>
     [Theory]
     [InlineData(1, 0)]
@@ -128,6 +130,27 @@ public sealed class JoinedRowTests
         plain.RunScheduled();
 
         Assert.DoesNotContain(ExportGrains(plain), static line => line.Contains("x\\u0000", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public void An_export_can_be_imported_while_the_joined_rows_of_a_removed_type_wait_for_their_deletion()
+    {
+        var grains = Start(version: 3);
+        grains.Call(Store("a", "x"));
+        new RemovedTypes(grains.Service.Values, NoClasses).Hide(nameof(Crate));
+        var rows = TestReplica
+            .Export(grains.Service.State)
+            .Split('\n', StringSplitOptions.RemoveEmptyEntries)
+            .Select(static line => ExportedEntry.Parse(line).Entry)
+            .ToList();
+        var import = new GrainImport(NoClasses, new(), OptionsOf(version: 3), GrainFeatures.CreateChecked());
+
+        rows.ForEach(import.Write);
+        import.EndWriting();
+        rows.ForEach(row => import.Check(row));
+
+        Assert.Contains(rows, static row => row.KeySpan.SequenceEqual("~meta/Crate/a"u8));
+        Assert.Empty(import.State.Keys(GrainMetadata.Prefix));
     }
 
     private static ProtocolOptions OptionsOf(int version) =>
