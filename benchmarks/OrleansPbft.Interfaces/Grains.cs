@@ -163,3 +163,73 @@ public sealed class Permit : ReplicatedGrain, IPermit
         Publish(new Assigned(holder));
     }
 }
+
+/// <summary>Stores one text, sealed or in plain.</summary>
+public interface IVault : IReplicatedGrain, IGrainWithStringKey
+{
+    Task Store(string text);
+
+    Task StoreSealed(Sealed<string> text);
+
+    [ReadOnly]
+    Task<Sealed<string>?> GetSealed();
+}
+
+public sealed class Vault : ReplicatedGrain, IVault
+{
+    private Sealed<string>? _sealed;
+
+    public string? Text { get; private set; }
+
+    public async Task Store(string text) => Text = text;
+
+    public async Task StoreSealed(Sealed<string> text) => _sealed = text;
+
+    public async Task<Sealed<string>?> GetSealed() => _sealed;
+}
+
+/// <summary>Takes the rows of a table, alone or in batches.</summary>
+public interface IJournal : IReplicatedGrain, IGrainWithStringKey
+{
+    Task Post(Posting posting);
+
+    Task PostSealed(Sealed<Posting> posting);
+
+    Task PostAll(List<Posting> postings);
+}
+
+public sealed record Posting(string Payee, decimal Amount, DateOnly Day);
+
+public sealed class Journal : ReplicatedGrain, IJournal
+{
+    public decimal Total { get; private set; }
+
+    public Sealed<Posting>? Last { get; private set; }
+
+    public async Task Post(Posting posting) => Total += posting.Amount;
+
+    public async Task PostSealed(Sealed<Posting> posting) => Last = posting;
+
+    public async Task PostAll(List<Posting> postings) => Total += postings.Sum(static posting => posting.Amount);
+}
+
+/// <summary>Its owner may project it, and an auditor may project all.</summary>
+public interface IShop : IReplicatedGrain, IGrainWithStringKey
+{
+    Task Transfer(string holder);
+}
+
+[AllowRead(GrainData.Changes, OwnerOnly = true)]
+[AllowRead(GrainData.Changes, Roles = Auditor)]
+public sealed class Shop : ReplicatedGrain, IShop
+{
+    public const string Auditor = "auditor";
+
+    public string Holder { get; private set; } = "";
+
+    public int Transfers { get; private set; }
+
+    protected override IEnumerable<string> Owners => Holder is "" ? [] : [Holder];
+
+    public async Task Transfer(string holder) => (Holder, Transfers) = (holder, Transfers + 1);
+}

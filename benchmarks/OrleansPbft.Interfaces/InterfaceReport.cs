@@ -64,8 +64,7 @@ internal sealed class InterfaceReport(Rig rig, int rounds, TimeSpan turn)
             results = results.Concat(measured).ToDictionary();
         }
 
-        await rig.Console.EndAsync();
-        await rig.Node.EndAsync();
+        await rig.EndShellsAsync();
         Print(rows, results);
     }
 

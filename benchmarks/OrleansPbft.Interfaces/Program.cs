@@ -24,17 +24,38 @@ var turn = new Option<double>("--seconds")
     Description = "The least duration of a turn.",
     DefaultValueFactory = _ => 0.5,
 };
+var largest = new Option<bool>("--largest-file")
+{
+    Description = "Instead of the rows, transfer a file of 256 MiB once through each interface.",
+};
 var command = new RootCommand("What each feature costs through .NET, HTTP, the console and TypeScript.")
 {
     pattern,
     rounds,
     turn,
+    largest,
 };
 command.SetAction(async parsed =>
 {
     await using var rig = await Rig.StartAsync();
+    if (parsed.GetValue(largest))
+    {
+        await FileWork.MeasureLargestAsync(rig);
+        return;
+    }
+
     var chosen = new Regex(parsed.GetRequiredValue(pattern));
-    Work[] all = [.. CallWork.List(rig), .. DataWork.List(rig), .. BackgroundWork.List(rig), .. ToolWork.List(rig)];
+    Work[] all =
+    [
+        .. CallWork.List(rig),
+        .. DataWork.List(rig),
+        .. BackgroundWork.List(rig),
+        .. ToolWork.List(rig),
+        .. SecretWork.List(rig),
+        .. FileWork.List(rig),
+        .. TableWork.List(rig),
+        .. OwnerWork.List(rig),
+    ];
     var report = new InterfaceReport(rig, parsed.GetValue(rounds), TimeSpan.FromSeconds(parsed.GetValue(turn)));
     await report.RunAsync(Array.FindAll(all, work => chosen.IsMatch(work.Title)));
 });

@@ -10,6 +10,9 @@ internal sealed class Rig : IAsyncDisposable
 {
     public const string Domain = "bench";
 
+    /// <summary>The key of the first of the <see cref="Readers"/>.</summary>
+    public const string SealingKeyFile = "reader00.sealing";
+
     private const string Address = "http://127.0.0.1:7690";
     private const string AuthorityKey = "authority.pem";
 
@@ -19,12 +22,26 @@ internal sealed class Rig : IAsyncDisposable
     private readonly ECDsa _userKey = ECDsa.Create(ECCurve.NamedCurves.nistP256);
     private readonly Provider _provider = new();
     private readonly string[] _userTokens = new string[64];
+    private readonly List<PbftClient> _clients = [];
     private Process _silo = null!;
     private int _names;
+
+    private Rig() => SealingKeys = new(PublishSealingKeysAsync);
+
+    /// <summary>The domains for which values can be sealed.</summary>
+    public static string[] Readers { get; } = [.. Enumerable.Range(0, 16).Select(static i => $"reader{i:D2}")];
+
+    /// <summary>Publishes a key for each of the <see cref="Readers"/>, and loads the <see cref="SealingKey"/>.</summary>
+    public Lazy<Task> SealingKeys { get; }
+
+    public SealingKey SealingKey { get; private set; } = null!;
 
     public string Folder => _workspace.Folder;
 
     public PbftClient Client { get; private set; } = null!;
+
+    /// <summary>Unlike the <see cref="Client"/>, it has a name, as the sender of a sealed value usually has.</summary>
+    public PbftClient Member { get; private set; } = null!;
 
     public SigningClient User { get; private set; } = null!;
 
@@ -32,30 +49,50 @@ internal sealed class Rig : IAsyncDisposable
 
     public Shell Console { get; private set; } = null!;
 
+    /// <summary>A console whose key has a name.</summary>
+    public Shell MemberConsole { get; private set; } = null!;
+
     /// <summary>Runs the commands of load.mjs.</summary>
     public Shell Node { get; private set; } = null!;
 
-    /// <summary>The processor time so far of this process, the console and Node.js.</summary>
+    /// <summary>The processor time so far of this process, the consoles and Node.js.</summary>
     public TimeSpan CallersTime =>
-        Environment.CpuUsage.TotalTime + Console.Process.TotalProcessorTime + Node.Process.TotalProcessorTime;
+        Environment.CpuUsage.TotalTime
+        + Console.Process.TotalProcessorTime
+        + MemberConsole.Process.TotalProcessorTime
+        + Node.Process.TotalProcessorTime;
 
     /// <summary>The processor time so far of all four replicas, and of the HTTP API.</summary>
     public TimeSpan SiloTime => _silo.TotalProcessorTime;
 
     public static int RunSilo(string[] settings)
     {
-        using var authority = KeyFile.LoadOrCreate(AuthorityKey);
         return PbftHost.Run(
             settings,
             static silo => silo.Services.AddOutboxHandler<Ping, bool>(static (_, _) => Task.FromResult(true)),
             options =>
             {
                 options.Services = [PbftServices.Grains, PbftServices.KeyValueStore];
-                options.RoleAuthorities = [new() { Domain = Domain, Keys = [authority.ClientId] }];
+                options.RoleAuthorities =
+                [
+                    Authority(Domain, AuthorityKey),
+                    .. Readers.Select(static reader => Authority(reader, $"{reader}.pem")),
+                ];
                 options.LedgerMiB = 1024;
                 options.AllowNewCluster = true;
             }
         );
+
+        static RoleAuthorityOptions Authority(string domain, string keyFile)
+        {
+            using var key = KeyFile.LoadOrCreate(keyFile);
+            return new()
+            {
+                Domain = domain,
+                Keys = [key.ClientId],
+                Roles = [Shop.Auditor],
+            };
+        }
     }
 
     public static async Task<Rig> StartAsync()
@@ -77,6 +114,13 @@ internal sealed class Rig : IAsyncDisposable
 
     /// <summary>Returns a name for a key, an id or a file that no earlier turn has used.</summary>
     public string NewName() => $"n{Interlocked.Increment(ref _names)}";
+
+    /// <summary>Connects with a new key, which has a name in the <see cref="Domain"/>.</summary>
+    public async Task<PbftClient> EnrollAsync(string name, params string[] roles) =>
+        await ConnectAsync(await CreateKeyAsync(name, roles));
+
+    /// <summary>Throws if any line of a console or of Node.js has failed.</summary>
+    public Task EndShellsAsync() => Task.WhenAll(Console.EndAsync(), MemberConsole.EndAsync(), Node.EndAsync());
 
     public Task<JsonElement> GetAsync(string path) => SendAsync(new(HttpMethod.Get, path));
 
@@ -122,7 +166,9 @@ internal sealed class Rig : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        await Client.DisposeAsync();
+        foreach (var client in _clients)
+            await client.DisposeAsync();
+        SealingKey?.Dispose();
         await _provider.DisposeAsync();
         Http.Dispose();
         _userKey.Dispose();
@@ -145,21 +191,11 @@ internal sealed class Rig : IAsyncDisposable
 
     private async Task StartCallersAsync()
     {
-        var key = Path.Combine(Folder, AuthorityKey);
-        Client = await PbftClient.ConnectAsync(
-            new()
-            {
-                Endpoints = [new(Address)],
-                KeyFile = key,
-                Token = _token,
-            }
-        );
+        Client = await ConnectAsync(AuthorityKey);
         await new KeyValueClient(Client).PutAsync("done", System.Text.Encoding.UTF8.GetBytes(Shell.Done));
-        var console = new BuiltProgram(Path.GetFullPath(Checkout.Current.Console.Assembly));
-        Console = new(
-            Start(console.Command("--endpoint", Address, "--key", AuthorityKey), readsErrors: true),
-            "get done"
-        );
+        Console = StartConsole(AuthorityKey);
+        Member = await EnrollAsync("ada");
+        MemberConsole = StartConsole(await CreateKeyAsync("bob"));
         await Console.RunAsync($"grains roles server silo silo@{Domain}");
 
         User = new(_userKey, Client.Cluster, new HttpCallRelay(Http, new($"{Address}/v1/relay")));
@@ -170,6 +206,46 @@ internal sealed class Rig : IAsyncDisposable
             [Path.GetFullPath("benchmarks/OrleansPbft.Interfaces/load.mjs"), Address]
         );
         Node = new(Start(node, readsErrors: true), $"print {Shell.Done}");
+    }
+
+    private async Task<string> CreateKeyAsync(string name, params string[] roles)
+    {
+        using var key = KeyFile.LoadOrCreate(Path.Combine(Folder, $"{name}.pem"));
+        await Client.EnrollClientAsync(KeyConsent.Create(key, $"{name}@{Domain}"), $"{name}@{Domain}", roles);
+        return $"{name}.pem";
+    }
+
+    private async Task<PbftClient> ConnectAsync(string keyFile)
+    {
+        var client = await PbftClient.ConnectAsync(
+            new()
+            {
+                Endpoints = [new(Address)],
+                KeyFile = Path.Combine(Folder, keyFile),
+                Token = _token,
+            }
+        );
+        _clients.Add(client);
+        return client;
+    }
+
+    private async Task PublishSealingKeysAsync()
+    {
+        foreach (var reader in Readers)
+        {
+            using var key = SealingKey.LoadOrCreate(Path.Combine(Folder, $"{reader}.sealing"));
+            await using var authority = await ConnectAsync($"{reader}.pem");
+            _clients.Remove(authority);
+            await authority.PublishSealingKeyAsync(reader, key);
+        }
+
+        SealingKey = SealingKey.Load(Path.Combine(Folder, SealingKeyFile));
+    }
+
+    private Shell StartConsole(string keyFile)
+    {
+        var console = new BuiltProgram(Path.GetFullPath(Checkout.Current.Console.Assembly));
+        return new(Start(console.Command("--endpoint", Address, "--key", keyFile), readsErrors: true), "get done");
     }
 
     private Process Start(ProcessStartInfo command, bool readsErrors = false)

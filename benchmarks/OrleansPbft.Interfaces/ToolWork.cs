@@ -25,10 +25,18 @@ internal static class ToolWork
             Data = data,
             Console = () => rig.Console.RunAsync("grains find Permit Holder eve --state --all --csv"),
         };
+        yield return new($"row in a workbook of {Rows:N0} states", Rows)
+        {
+            Data = data,
+            Console = () => rig.Console.RunAsync("grains find Permit Holder eve --state --all --xlsx"),
+        };
         yield return Whole("backup", () => $"backup --out {rig.NewName()}");
         yield return Whole("check of a backup", static () => "backup verify first.backup --cluster cluster.json");
         yield return Whole("table from a backup", () =>
             $"backup export first.backup --grain Permit --csv --out {rig.NewName()}"
+        );
+        yield return Whole("workbook from a backup", () =>
+            $"backup export first.backup --grain Permit --xlsx --out {rig.NewName()}"
         );
         yield return Whole("audit", () => $"ledger audit {rig.NewName()}");
         yield return Whole("audit with bodies", () => $"ledger audit {rig.NewName()} --bodies");
@@ -54,6 +62,30 @@ internal static class ToolWork
             };
     }
 
+    /// <summary>Brings an SQLite database up to date, which may be new, and counts rows in it.</summary>
+    public static async Task<int> ProjectAsync<T>(
+        IPbftClient client,
+        string file,
+        Action<ProjectionBuilder> map,
+        Func<T, Task<int>> count
+    )
+        where T : DbContext
+    {
+        var builder = Host.CreateEmptyApplicationBuilder(null);
+        builder.Services.AddSingleton(client);
+        builder.Services.AddPbftProjection<T>(map, options => options.UseSqlite($"Data Source={file}"));
+        using var host = builder.Build();
+        await using var database = await host
+            .Services.GetRequiredService<IDbContextFactory<T>>()
+            .CreateDbContextAsync();
+        await database.Database.EnsureCreatedAsync();
+        using var timeout = new CancellationTokenSource(TimeSpan.FromMinutes(5));
+        await host.StartAsync();
+        await host.Services.GetRequiredService<Projection<T>>().WaitUntilCurrentAsync(timeout.Token);
+        await host.StopAsync();
+        return await count(database);
+    }
+
     private static async Task LoadAsync(Rig rig, int rows)
     {
         var file = $"{rig.NewName()}.csv";
@@ -62,23 +94,12 @@ internal static class ToolWork
         await rig.Console.RunAsync($"grains load Permit Assign {file} --key-column Id");
     }
 
-    /// <summary>Fills a new SQLite database.</summary>
     private static async Task ProjectAsync(Rig rig, bool hasPast)
     {
-        var builder = Host.CreateEmptyApplicationBuilder(null);
-        builder.Services.AddSingleton<IPbftClient>(rig.Client);
-        var file = Path.Combine(rig.Folder, rig.NewName());
-        builder.Services.AddPbftProjection<Reports>(Map, options => options.UseSqlite($"Data Source={file}"));
-        using var host = builder.Build();
-        await using var reports = await host
-            .Services.GetRequiredService<IDbContextFactory<Reports>>()
-            .CreateDbContextAsync();
-        await reports.Database.EnsureCreatedAsync();
-        using var timeout = new CancellationTokenSource(TimeSpan.FromMinutes(5));
-        await host.StartAsync();
-        await host.Services.GetRequiredService<Projection<Reports>>().WaitUntilCurrentAsync(timeout.Token);
-        await host.StopAsync();
-        Expect(true, await (hasPast ? reports.Versions.CountAsync() : reports.Permits.CountAsync()) >= Rows);
+        var count = await ProjectAsync<Reports>(rig.Client, Path.Combine(rig.Folder, rig.NewName()), Map, reports =>
+            hasPast ? reports.Versions.CountAsync() : reports.Permits.CountAsync()
+        );
+        Expect(true, count >= Rows);
 
         void Map(ProjectionBuilder projection)
         {
