@@ -17,11 +17,17 @@ export const fromUtf8 = (bytes: Bytes): string => new TextDecoder('utf-8', { ign
 export const toHex = (bytes: Uint8Array): string =>
   Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
 
-export const toBase64 = (bytes: Uint8Array): string =>
-  btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''));
+/** Browsers from before 2025 lack the native conversions, which are far faster. */
+const hasBase64 = () => typeof (Uint8Array as Partial<Uint8ArrayConstructor>).fromBase64 === 'function';
 
-export const areEqual = (left: Bytes, right: Bytes): boolean =>
-  left.length === right.length && left.every((byte, i) => byte === right[i]);
+export const toBase64 = (bytes: Uint8Array): string =>
+  hasBase64() ? bytes.toBase64() : btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''));
+
+export function areEqual(left: Bytes, right: Bytes): boolean {
+  let same = 0;
+  while (same < left.length && left[same] === right[same]) same++;
+  return same === left.length && same === right.length;
+}
 
 /** Throws a {@link VerificationError} unless the condition holds. */
 export function check(condition: boolean, problem: string): asserts condition {
@@ -39,10 +45,15 @@ export function fromHex(text: unknown, length: number, subject: string): Bytes {
 /** Accepts only the canonical spelling, with padding. */
 export function fromBase64(text: unknown, subject: string): Bytes {
   const problem = `${subject} is not base64.`;
-  check(typeof text === 'string' && text.length % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(text), problem);
-  const binary = atob(text);
-  check(btoa(binary) === text, problem);
-  return Uint8Array.from(binary, (character) => character.charCodeAt(0));
+  check(typeof text === 'string', problem);
+  let bytes: Bytes;
+  try {
+    bytes = hasBase64() ? Uint8Array.fromBase64(text) : Uint8Array.from(atob(text), (char) => char.charCodeAt(0));
+  } catch (cause) {
+    throw new VerificationError(problem, { cause });
+  }
+  check(toBase64(bytes) === text, problem);
+  return bytes;
 }
 
 /** Joins bytes, and strings in UTF-8. */

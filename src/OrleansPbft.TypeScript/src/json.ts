@@ -7,6 +7,8 @@ import { VerificationError } from './errors.js';
  * @param allowsDuplicates If true, a repeated member has its last value.
  */
 export function parseJson(text: string, subject: string, allowsDuplicates = false): unknown {
+  const plain = parsePlain(text);
+  if (plain !== undefined) return plain;
   try {
     return parse(text, null, {
       parseNumber: (digits) => (isSafeNumber(digits) ? Number(digits) : digits),
@@ -18,6 +20,21 @@ export function parseJson(text: string, subject: string, allowsDuplicates = fals
   } catch (cause) {
     if (cause instanceof VerificationError) throw cause;
     throw new VerificationError(`${subject} is not JSON.`, { cause });
+  }
+}
+
+/**
+ * The exact parser builds each string character by character, so the native one tries first. A text that is written back unchanged
+ * has no member twice, and has lost no digits. Returns undefined for any other text.
+ */
+function parsePlain(text: string): unknown {
+  const omitUnsafe = (_: string, member: unknown) =>
+    typeof member === 'number' && Math.abs(member) > Number.MAX_SAFE_INTEGER ? null : member;
+  try {
+    const value: unknown = JSON.parse(text);
+    return JSON.stringify(value, omitUnsafe) === text.trimEnd() ? value : undefined;
+  } catch {
+    return undefined;
   }
 }
 
