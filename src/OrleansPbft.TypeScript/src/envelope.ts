@@ -1,4 +1,5 @@
 // The format is in docs/reference/sealed-format.md.
+import type { CipherSuite } from 'hpke';
 import { exportJWK, importPKCS8, base64url } from 'jose';
 import {
   type Bytes,
@@ -50,11 +51,32 @@ const signatureBytes = 64;
 const pointBytes = 1 + keyBytes;
 const info = toUtf8('OrleansPbft/1 sealed value');
 
+let loadedSuite: CipherSuite<CryptoKey> | undefined;
+
 /** Loaded on first use, so that a page without sealed values need not serve the library. */
-async function loadSuite() {
+async function loadSuite(): Promise<CipherSuite<CryptoKey>> {
+  if (loadedSuite) return loadedSuite;
   const hpke = await import('hpke');
-  return new hpke.CipherSuite(hpke.KEM_DHKEM_P256_HKDF_SHA256, hpke.KDF_HKDF_SHA256, hpke.AEAD_AES_256_GCM);
+  loadedSuite = new hpke.CipherSuite(hpke.KEM_DHKEM_P256_HKDF_SHA256, hpke.KDF_HKDF_SHA256, hpke.AEAD_AES_256_GCM);
+  return loadedSuite;
 }
+
+/**
+ * A domain's public key. Keep the object, because importing a key is slow.
+ * @internal
+ */
+export interface ReaderKey {
+  readonly domain: string;
+  readonly id: Bytes;
+  readonly key: CryptoKey;
+}
+
+/** @internal */
+export const importReaderKey = async (domain: string, coordinates: Bytes): Promise<ReaderKey> => ({
+  domain,
+  id: await computeId(coordinates),
+  key: await (await loadSuite()).DeserializePublicKey(concat([4], coordinates)),
+});
 
 /** The private key that opens the values of one domain, with the keys that it has replaced. */
 export class SealingKey {
@@ -123,17 +145,20 @@ export class SealingKey {
   }
 }
 
-/** @param readers In the order of their domains, each with the x ‖ y of its key. */
+/**
+ * @param readers In the order of their domains.
+ * @internal
+ */
 export async function createEnvelope(
   json: string,
   signer: Signer,
-  { sender, grain, readers }: { sender: string; grain: string; readers: { domain: string; key: Bytes }[] },
+  { sender, grain, readers }: { sender: string; grain: string; readers: ReaderKey[] },
 ): Promise<Sealed> {
   const suite = await loadSuite();
   const secret = crypto.getRandomValues(new Uint8Array(secretBytes));
   const { key, commitment } = await expand(secret);
   const text = (value: string) => concat(littleEndian(toUtf8(value).length, 2), value);
-  const listed = await Promise.all(readers.map(async ({ domain, key }) => concat(text(domain), await computeId(key))));
+  const listed = readers.map(({ domain, id }) => concat(text(domain), id));
   const fingerprint = crypto.getRandomValues(new Uint8Array(idBytes));
   const header = concat(
     prefix,
@@ -147,7 +172,7 @@ export async function createEnvelope(
   );
   const wraps = await Promise.all(
     readers.map(async ({ key }) => {
-      const wrap = await suite.Seal(await suite.DeserializePublicKey(concat([4], key)), secret, { info, aad: header });
+      const wrap = await suite.Seal(key, secret, { info, aad: header });
       return concat(wrap.encapsulatedSecret, wrap.ciphertext);
     }),
   );

@@ -1,6 +1,6 @@
 import { hasLoneSurrogate } from './bytes.js';
 import type { SendOptions, SigningClient } from './client.js';
-import { type Sealed, createEnvelope, isDomain, maxReaders, verifyPublication } from './envelope.js';
+import { type Sealed, createEnvelope, importReaderKey, isDomain, maxReaders, verifyPublication } from './envelope.js';
 import { SealingError } from './errors.js';
 import { asArray, toJson } from './json.js';
 import type { Grains } from './openapi.js';
@@ -24,6 +24,7 @@ export interface SealOptions extends SendOptions {
 export class Sealer<Api extends Grains = Grains> {
   readonly #client: SigningClient<Api>;
   readonly #answers = new Map<string, { value: unknown; readAt: number }>();
+  readonly #keys = new Map<string, { published: unknown; verified: Awaited<ReturnType<typeof verifyKey>> }>();
   readonly #versions = new Map<string, number>();
 
   /** @param client It then refuses a plaintext in place of a sealed value, even in a local cluster. */
@@ -48,7 +49,7 @@ export class Sealer<Api extends Grains = Grains> {
       throw new RangeError(`Name 1 to ${maxReaders} domains as readers, such as ['bank'].`);
     const [own, keys] = await Promise.all([
       this.#read(options, 'WhoAmI'),
-      Promise.all(domains.map(async (domain) => ({ domain, key: await this.#keyOf(domain, options) }))),
+      Promise.all(domains.map((domain) => this.#keyOf(domain, options))),
     ]);
     const sender = (own as { name: string }).name;
     return createEnvelope(json, this.#client.options.signer, { sender, grain: `${grain}/${key}`, readers: keys });
@@ -60,12 +61,10 @@ export class Sealer<Api extends Grains = Grains> {
       throw new SealingError(
         `The domain ${domain} is unknown, or has published no sealing key. Check its name, or let its authority run 'pbft keys sealing'.`,
       );
-    const { key, version, authority } = await verifyPublication(domain, published).catch((cause: unknown) => {
-      throw new SealingError(
-        `The sealing key of ${domain} has no valid signature, so the replicas lie. Tell the members.`,
-        { cause },
-      );
-    });
+    let known = this.#keys.get(domain);
+    if (known?.published !== published)
+      this.#keys.set(domain, (known = { published, verified: await verifyKey(domain, published) }));
+    const { key, version, authority } = known.verified;
     // A local cluster has no settings, and one owner of all its replicas.
     const { settings } = this.#client.options.cluster.newest;
     const authorities = settings.get(`domain:${domain}:keys`) ?? settings.get('roleAuthority');
@@ -89,4 +88,14 @@ export class Sealer<Api extends Grains = Grains> {
     if (!Array.isArray(value) || value.length > 0) this.#answers.set(name, { value, readAt }); // a key may come soon
     return value;
   }
+}
+
+async function verifyKey(domain: string, published: unknown) {
+  const { key, version, authority } = await verifyPublication(domain, published).catch((cause: unknown) => {
+    throw new SealingError(
+      `The sealing key of ${domain} has no valid signature, so the replicas lie. Tell the members.`,
+      { cause },
+    );
+  });
+  return { key: await importReaderKey(domain, key), version, authority };
 }

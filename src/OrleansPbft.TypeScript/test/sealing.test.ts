@@ -88,6 +88,26 @@ test('nothing is sealed for a key that is unknown, forged, foreign or replaced',
   assert.match(await refusal(sealer), /a later one has replaced/);
 });
 
+test("a reader's key is verified and imported once for each answer of the replicas", async (context) => {
+  const { sealer } = await connect();
+  const bank = Buffer.from(`04${(sealedVectors.published[1] as { key?: string }).key}`, 'hex');
+  await sealer.seal(1, target);
+  const [imports, verifications] = [
+    context.mock.method(crypto.subtle, 'importKey'),
+    context.mock.method(crypto.subtle, 'verify'),
+  ];
+  const countImports = () =>
+    imports.mock.calls.filter(({ arguments: [, key] }) => key instanceof Uint8Array && bank.equals(key)).length;
+
+  await sealer.seal(2, target);
+  assert.deepEqual([countImports(), verifications.mock.callCount()], [0, 1]); // a signer checks its own signature
+
+  const later = Date.now() + 61_000;
+  context.mock.method(Date, 'now', () => later);
+  await sealer.seal(3, target);
+  assert.equal(countImports(), 1);
+});
+
 test('a plaintext in place of a sealed value is not sent, however deep or misspelled', async () => {
   const { client, sealer, sent } = await connect();
   const tender = client.grain('Tender', 'lot-7');
