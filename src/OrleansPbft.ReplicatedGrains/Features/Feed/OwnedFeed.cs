@@ -12,7 +12,7 @@ internal sealed class OwnedFeed(GrainTransaction transaction)
     );
 
     private readonly OwnerStore _store = transaction.Owners;
-    private readonly Dictionary<(GrainPath Grain, GrainData Data), (bool Owns, Tenure[] Tenures)> _rights = [];
+    private readonly Dictionary<(GrainPath Grain, GrainData Data, bool IsHistory), Tenure[]> _tenures = [];
 
     private ClientInfo Reader => transaction.CallerInfo!;
 
@@ -61,12 +61,25 @@ internal sealed class OwnedFeed(GrainTransaction transaction)
     /// <summary>True if a handover in the feed names the reader.</summary>
     public bool IsAffected(StoredEvent handover) => handover.Name.Split(',').Intersect(Digests).Any();
 
-    /// <summary>The parts of a key's history that the reader may see.</summary>
-    public Tenure[] TenuresOf(ValueSource source, string key) => RightsOf(source, key).Tenures;
+    /// <summary>The parts of a key's history that the reader may see. Of any other source it sees all or nothing.</summary>
+    public Tenure[] TenuresOf(ValueSource source, string key)
+    {
+        if (source.OwnerOnly is not { } data)
+            return Tenure.Always;
+        var question = (new GrainPath(source.Grain.Name, key), data, source.IsHistory);
+        if (_tenures.TryGetValue(question, out var known))
+            return known;
+        var cost = transaction.State.Cost;
+        known =
+            source.IsHistory ? _store.FindTenures(source.Grain, data, Reader, key)
+            : _store.AllowsRead(source.Grain, data, Reader, key) ? Tenure.Always
+            : [];
+        GrainMeter.Charge(GrainPrices.StepsPerRecord + ((transaction.State.Cost - cost) / GrainPrices.RowBytesPerStep));
+        return _tenures[question] = known;
+    }
 
     /// <summary>True if the reader may see the keys of all rows that a grain has for a source.</summary>
-    public bool ShowsAny(ValueSource source, string key) =>
-        source.IsHistory ? TenuresOf(source, key) is not [] : RightsOf(source, key).Owns;
+    public bool ShowsAny(ValueSource source, string key) => TenuresOf(source, key) is not [];
 
     public bool Shows(ValueSource source, ValueLocation location) =>
         source.OwnerOnly is null
@@ -88,31 +101,17 @@ internal sealed class OwnedFeed(GrainTransaction transaction)
     public IEnumerable<string> ListKeys(GrainClass grain, string from)
     {
         var index = _store.FindIndex(grain);
-        while (FindNext().OfType<string>().Min(KeyOrder) is { } key)
+        string?[] heads = index is null
+            ? [.. OwnerRows.NamesOf(Reader).Where(name => KeyOrder.Compare(name, from) >= 0)]
+            : Array.ConvertAll(Digests, owner => index.FindNext(owner, from));
+        while (heads.OfType<string>().Min(KeyOrder) is { } key)
         {
             yield return key;
-            from = key + '\0';
+            for (var i = 0; i < heads.Length; i++)
+            {
+                if (heads[i] == key)
+                    heads[i] = index?.FindNext(Digests[i], key + '\0');
+            }
         }
-
-        IEnumerable<string?> FindNext() =>
-            index is null
-                ? OwnerRows.NamesOf(Reader).Where(name => KeyOrder.Compare(name, from) >= 0)
-                : Digests.Select(owner => index.FindNext(owner, from));
-    }
-
-    private (bool Owns, Tenure[] Tenures) RightsOf(ValueSource source, string key)
-    {
-        if (source.OwnerOnly is not { } data)
-            return (true, Tenure.Always);
-        GrainPath path = new(source.Grain.Name, key);
-        if (_rights.TryGetValue((path, data), out var known))
-            return known;
-        var cost = transaction.State.Cost;
-        known = (
-            _store.AllowsRead(source.Grain, data, Reader, key),
-            _store.FindTenures(source.Grain, data, Reader, key)
-        );
-        GrainMeter.Charge(GrainPrices.StepsPerRecord + ((transaction.State.Cost - cost) / GrainPrices.RowBytesPerStep));
-        return _rights[(path, data)] = known;
     }
 }
