@@ -8,9 +8,7 @@ import type * as jsonModule from '../src/json.js';
 const { areEqual, fromBase64, toBase64 } = (await import(
   new URL('../../dist/bytes.js', import.meta.url).href
 )) as typeof bytesModule;
-const { parseJson } = (await import(
-  new URL('../../dist/json.js', import.meta.url).href
-)) as typeof jsonModule;
+const { parseJson } = (await import(new URL('../../dist/json.js', import.meta.url).href)) as typeof jsonModule;
 
 for (const isNative of [true, false]) {
   test(`only canonical base64 is read, ${isNative ? 'with' : 'without'} the native conversions`, (context) => {
