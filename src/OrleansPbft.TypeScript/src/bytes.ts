@@ -17,11 +17,7 @@ export const fromUtf8 = (bytes: Bytes): string => new TextDecoder('utf-8', { ign
 export const toHex = (bytes: Uint8Array): string =>
   Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
 
-/** Browsers from before 2025 lack the native conversions, which are far faster. */
-const hasBase64 = () => typeof (Uint8Array as Partial<Uint8ArrayConstructor>).fromBase64 === 'function';
-
-export const toBase64 = (bytes: Uint8Array): string =>
-  hasBase64() ? bytes.toBase64() : btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''));
+export const toBase64 = (bytes: Uint8Array): string => bytes.toBase64();
 
 export function areEqual(left: Bytes, right: Bytes): boolean {
   let same = 0;
@@ -48,7 +44,7 @@ export function fromBase64(text: unknown, subject: string): Bytes {
   check(typeof text === 'string', problem);
   let bytes: Bytes;
   try {
-    bytes = hasBase64() ? Uint8Array.fromBase64(text) : Uint8Array.from(atob(text), (char) => char.charCodeAt(0));
+    bytes = Uint8Array.fromBase64(text);
   } catch (cause) {
     throw new VerificationError(problem, { cause });
   }

@@ -10,36 +10,16 @@ const { areEqual, fromBase64, toBase64 } = (await import(
 )) as typeof bytesModule;
 const { parseJson } = (await import(new URL('../../dist/json.js', import.meta.url).href)) as typeof jsonModule;
 
-for (const isNative of [true, false]) {
-  test(`only canonical base64 is read, ${isNative ? 'with' : 'without'} the native conversions`, (context) => {
-    const native: unknown = Reflect.get(Uint8Array, 'fromBase64');
-    context.after(() => Reflect.set(Uint8Array, 'fromBase64', native));
-    if (!isNative) Reflect.set(Uint8Array, 'fromBase64', undefined);
-    const slowReads = context.mock.method(globalThis, 'atob');
-    for (const length of [0, 1, 2, 3, 256]) {
-      const bytes = Uint8Array.from({ length }, (_, i) => 255 - i);
-      assert.equal(toBase64(bytes), Buffer.from(bytes).toString('base64'));
-      assert.deepEqual(fromBase64(toBase64(bytes), 'It'), bytes);
-    }
-    assert.equal(slowReads.mock.callCount(), isNative ? 0 : 5);
+test('only canonical base64 is read', () => {
+  for (const length of [0, 1, 2, 3, 256]) {
+    const bytes = Uint8Array.from({ length }, (_, i) => 255 - i);
+    assert.equal(toBase64(bytes), Buffer.from(bytes).toString('base64'));
+    assert.deepEqual(fromBase64(toBase64(bytes), 'It'), bytes);
+  }
 
-    for (const text of [
-      'AA',
-      'AA=',
-      'AB==',
-      'AAB=',
-      'A===',
-      'AA==AA==',
-      'AA A',
-      'AAAA\n',
-      '-_-_',
-      'AAA\u00e9',
-      1,
-      null,
-    ])
-      assert.throws(() => fromBase64(text, 'It'), VerificationError, String(text));
-  });
-}
+  for (const text of ['AA', 'AA=', 'AB==', 'AAB=', 'A===', 'AA==AA==', 'AA A', 'AAAA\n', '-_-_', 'AAA\u00e9', 1, null])
+    assert.throws(() => fromBase64(text, 'It'), VerificationError, String(text));
+});
 
 test('bytes are equal only if their lengths are', () => {
   const [short, long] = [Uint8Array.of(1), Uint8Array.of(1, 0)];
