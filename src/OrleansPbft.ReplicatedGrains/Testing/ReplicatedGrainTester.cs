@@ -502,7 +502,7 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
         if (first.Bytes.AsSpan().SequenceEqual(second.Bytes))
             return null;
         return isOrdered
-            ? new OutcomeComparer(_first.LastTried, static value => StoredForm.TryToJson(value)).Describe(second.Bytes)
+            ? _first.DescribeDifference(second.Bytes)
             : $"one answers {first.Read()}, and the other {second.Read()}";
     }
 

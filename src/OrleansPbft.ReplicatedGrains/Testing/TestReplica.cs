@@ -40,6 +40,7 @@ internal sealed class TestReplica : IGrainServiceObserver
 {
     private readonly ReplicatedState _state;
     private readonly ReplicatedGrainService _service;
+    private TriedCall _lastTried;
 
     public TestReplica(GrainClasses classes)
     {
@@ -61,8 +62,6 @@ internal sealed class TestReplica : IGrainServiceObserver
 
     /// <summary>The last grain call that the latest trial began, not counting nested calls; null for none.</summary>
     public string? LastCall { get; private set; }
-
-    public TriedCall LastTried { get; private set; }
 
     public ProtocolOptions Options => _state.Options;
 
@@ -148,6 +147,9 @@ internal sealed class TestReplica : IGrainServiceObserver
         return store.State;
     }
 
+    public string DescribeDifference(byte[] outcome) =>
+        new OutcomeComparer(_lastTried, _service.ToText).Describe(outcome);
+
     public string Export(bool withNames = true) => Export(_service.State, withNames);
 
     public static string Export(StateTable state, bool withNames = true)
@@ -207,7 +209,7 @@ internal sealed class TestReplica : IGrainServiceObserver
         if (operation.Agreed is { } outcome)
             return new(_state.ApplyAlone(operation.Operation, context, outcome));
         var tried = _state.TryAlone(operation.Operation, context);
-        LastTried = tried;
+        _lastTried = tried;
         if (tried.Trace is List<GrainCallTrace> calls && calls.FindLast(static call => call.Depth == 0) is { } last)
             LastCall = $"{last.Grain}/{last.Key}.{last.Method}";
         return new(tried.Outcome.ToArray());
