@@ -65,7 +65,7 @@ public sealed class LocalFormatVersionTests : IDisposable
         await using var silo = await StartAsync(Old);
         await AppendAsync(silo);
         var last = new SequenceNumber((await silo.Converge(silo.Cluster.Options.Cluster.All))[0].LastExecuted);
-        _disks = Array.ConvertAll(_disks, static disk => disk.CopyDurable());
+        _disks = SimulatedStorage.CopyAllDurable(_disks);
         ForgetCommit(silo.Cluster.Id, last);
         var killed = _disks;
         var random = new Prng(1);
@@ -157,7 +157,7 @@ public sealed class LocalFormatVersionTests : IDisposable
     {
         await using var silo = await StartAsync(version);
         await use(silo);
-        _disks = Array.ConvertAll(_disks, static disk => disk.CopyDurable());
+        _disks = SimulatedStorage.CopyAllDurable(_disks);
     }
 
     /// <summary>Rewrites the journals as if the kill had come when a batch was only prepared.</summary>

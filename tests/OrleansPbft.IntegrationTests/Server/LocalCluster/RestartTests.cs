@@ -147,7 +147,7 @@ public sealed class RestartTests : IAsyncDisposable
     /// <summary>Continues with the disks as they are now, so that nothing of the shutdown reaches them.</summary>
     private async Task KillAsync()
     {
-        _disks = Array.ConvertAll(_disks, static disk => disk.CopyDurable());
+        _disks = SimulatedStorage.CopyAllDurable(_disks);
         await Silo.DisposeAsync();
         _silo = null;
     }

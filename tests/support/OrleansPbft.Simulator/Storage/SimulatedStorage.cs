@@ -189,6 +189,15 @@ internal sealed class SimulatedStorage : IJournalStorage
         }
     }
 
+    /// <summary>Copies disks that are in use at one moment. Otherwise the later copies would show the earlier ones to be outdated.</summary>
+    public static SimulatedStorage[] CopyAllDurable(SimulatedStorage[] disks)
+    {
+        if (disks is not [var first, .. var others])
+            return [];
+        lock (first._gate)
+            return [first.CopyDurable(), .. CopyAllDurable(others)];
+    }
+
     /// <summary>Makes another disk with only what is durable here. This one stays usable.</summary>
     public SimulatedStorage CopyDurable()
     {
