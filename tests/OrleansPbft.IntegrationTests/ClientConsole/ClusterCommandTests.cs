@@ -346,7 +346,7 @@ public sealed class ClusterCommandTests : IAsyncDisposable
     [Theory]
     [Trait("Category", "Long")]
     [InlineData("", "", false, 256, true)]
-    [InlineData("\"orleans\": true,", "", true, 256, true, Traits = ["Category", "Nightly"])]
+    [InlineData("\"orleans\": true,", "", true, 256, true)]
     [InlineData(
         "\"orleans\": true,",
         "--orleans false --access Open --option LedgerMiB=64 --role-authority 0123456789abcdef0123456789abcdef",
