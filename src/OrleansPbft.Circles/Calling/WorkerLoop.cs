@@ -28,8 +28,7 @@ internal sealed class WorkerLoop
         ];
         var first = await Task.WhenAny(running);
         await ending.CancelAsync();
-        await Task.WhenAll(running).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await first;
+        await Task.WhenAll([first, .. running.Except([first])]); // throws the first failure, also one during the ending
     }
 
     public void Wake() => _woken.Writer.TryWrite(true);

@@ -81,7 +81,7 @@ internal sealed class Overlay(SettledRows rows, Seat seat, GrainClasses classes,
             Removals = seat.Charter.Removals,
         };
         _service.Restore(_table);
-        _runner = _service.CreateRunner(_settings.Options, static (_, _, _) => { }); // the caller gets the failure
+        _runner = _service.CreateRunner(_settings.Options, Report);
     }
 
     /// <param name="unfinished">The positions of the calls that must fail without being run.</param>
@@ -141,7 +141,7 @@ internal sealed class Overlay(SettledRows rows, Seat seat, GrainClasses classes,
     public (OperationResult[]? Results, bool IsAwaited) Query(Bytes[] operations)
     {
         var (reader, client) = (
-            _reader ??= new(classes, _settings.Options, () => _settings.ForReads),
+            _reader ??= new(classes, _settings.Options, () => _settings.ForReads) { OnFailed = Report },
             CircleClient.IdOf(seat.Name)
         );
         reader.Open(new(rows.Buffer, _lease));
@@ -157,6 +157,13 @@ internal sealed class Overlay(SettledRows rows, Seat seat, GrainClasses classes,
         }
 
         return (results, isAwaited);
+    }
+
+    /// <summary>The caller gets no stack trace. A refusal without an inner exception needs none.</summary>
+    private void Report(ReadOnlySpan<byte> operation, ClientId caller, Exception failure)
+    {
+        if (failure is not OperationRejectedException { InnerException: null })
+            Observer?.OnFailed(GrainCall.NameIn(operation) ?? "A call", failure);
     }
 
     private void Run(PrivateRequest request, Batch batch)

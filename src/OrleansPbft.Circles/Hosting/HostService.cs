@@ -5,6 +5,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using OrleansPbft.Admin;
 using OrleansPbft.Gateway;
+using OrleansPbft.Server;
 
 namespace OrleansPbft.Circles;
 
@@ -17,6 +18,7 @@ internal sealed partial class HostService : BackgroundService, IGrainServiceObse
     private readonly IPbftClient _cluster;
     private readonly IHostApplicationLifetime _lifetime;
     private readonly ILogger _log;
+    private readonly FailureLog _failures;
     private readonly Charter _charter;
     private readonly string _name;
     private readonly CircleEngine? _engine;
@@ -30,6 +32,7 @@ internal sealed partial class HostService : BackgroundService, IGrainServiceObse
     {
         (_cluster, _lifetime) = (cluster, services.GetRequiredService<IHostApplicationLifetime>());
         _log = new EscapingLogger(services.GetRequiredService<ILoggerFactory>().CreateLogger("OrleansPbft.Circles"));
+        _failures = new(TimeProvider.System, _log);
         try
         {
             var folder = Own(new CircleFolder(path));
@@ -179,10 +182,7 @@ internal sealed partial class HostService : BackgroundService, IGrainServiceObse
     [LoggerMessage(7005, LogLevel.Error, "A request of a local program has failed")]
     private static partial void LogRequestFailed(ILogger log, Exception failure);
 
-    [LoggerMessage(7006, LogLevel.Warning, "{Call} has failed")]
-    private static partial void LogCallFailed(ILogger log, string call, Exception failure);
-
-    void IGrainServiceObserver.OnFailed(string call, Exception failure) => LogCallFailed(_log, call, failure);
+    void IGrainServiceObserver.OnFailed(string call, Exception failure) => _failures.Report(call, failure);
 
     void IGrainServiceObserver.OnEnded(GrainOperationTrace operation) { }
 

@@ -198,7 +198,10 @@ internal static class SiloWiring
         IGrainsModule.Deployed?.AddServices(services);
         services.AddSingleton<ReplicaMetrics>();
         services.AddSingleton<JournalReporter>();
-        services.AddSingleton<FailureLog>();
+        services.AddSingleton(static provider => new FailureLog(
+            provider.GetRequiredService<TimeProvider>(),
+            provider.GetRequiredService<ILogger<FailureLog>>()
+        ));
         services.AddSingleton<SiloNodes>().AddSingleton<BackupSource>();
         services.AddSingleton<CallQuarantine>().AddSingleton<OutboxHold>();
         services.AddSingleton<ReplicaFactory>();

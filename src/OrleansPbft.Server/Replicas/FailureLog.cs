@@ -6,7 +6,7 @@ namespace OrleansPbft.Server;
 /// method and exception type is logged only once in a period, and at most <see cref="MaxPerPeriod"/> failures are
 /// logged in that period.
 /// </remarks>
-internal sealed class FailureLog(TimeProvider time, ILogger<FailureLog> log)
+internal sealed class FailureLog(TimeProvider time, ILogger log)
 {
     /// <summary>How many exceptions are logged in a period.</summary>
     public const int MaxPerPeriod = 10;

@@ -4,6 +4,8 @@ using System.Diagnostics.Metrics;
 using System.Text.RegularExpressions;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Testing;
 using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Tests.Support;
 using OrleansPbft.ReplicatedGrains.Tests.Tracing;
@@ -34,7 +36,11 @@ public sealed class CircleHostTests : IAsyncLifetime
     public async Task Parties_and_a_guest_use_the_console_and_nothing_plain_reaches_the_cluster()
     {
         await RefusesWrongStartsAsync();
-        await StartAsync("alpha", "beta", "regulator");
+        var log = new FakeLogCollector();
+        await _rig.StartHostAsync("alpha", First, _fingerprint, services =>
+            services.AddSingleton<ILoggerProvider>(new FakeLoggerProvider(log))
+        );
+        await StartAsync("beta", "regulator");
         await File.WriteAllTextAsync(_rig.PathOf("may.csv"), "key,cents\nmay,20\njune,3\n", Cancelled);
 
         Assert.Equal("400", await _rig.AskAsync("alpha", "call", "Contract", "may", "Charge", "400", "--id", "one"));
@@ -56,6 +62,11 @@ public sealed class CircleHostTests : IAsyncLifetime
             "host@beta",
             await _rig.AskAsync("alpha", "grains", "history", "Contract", "may"),
             StringComparison.Ordinal
+        );
+        Assert.NotEqual(0, (await _rig.AsAsync("alpha", "call", "Contract", "may", "Close", "true")).ExitCode);
+        Assert.Contains(log.GetSnapshot(), static entry =>
+            entry.Message.StartsWith("Contract/may.Close failed", StringComparison.Ordinal)
+            && $"{entry.Exception}".Contains("Contract.Close(", StringComparison.Ordinal)
         );
         Assert.Equal("Nothing needs attention.", await _rig.AskAsync("alpha", "doctor"));
         Assert.Equal(2, (await _rig.AsAsync("beta", "status", "--json")).Json.GetProperty("parties").GetArrayLength());
