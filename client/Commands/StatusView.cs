@@ -63,7 +63,7 @@ internal static class StatusView
         return status.Replicas.Length < status.N
                 ? $"{tolerance} This one is {(status.SafeToStop.Count > 0 ? "" : "not ")}safe to stop."
             : status.SafeToStop.Count == 0 ? $"{tolerance} None is safe to stop."
-            : $"{tolerance} Safe to stop, one at a time: {string.Join(", ", status.SafeToStop)}.";
+            : $"{tolerance} Safe to stop, one at a time: replica {string.Join(", ", status.SafeToStop)}.";
     }
 
     /// <summary>Says how large the state is, and how far each state transfer to a replica has come.</summary>

@@ -42,7 +42,7 @@ public sealed class HealthTests : IDisposable
         await DiagnosedAsync(federation, Degraded, "clock", "The clock of replica 3 is 5 min ahead");
         Assert.True(await ReadyAsync(federation, 0, 1, 2, 3) is [true, true, true, false]);
         Assert.Contains(
-            "No more replica may fail. Safe to stop, one at a time: 3.",
+            "No more replica may fail. Safe to stop, one at a time: replica 3.",
             (await federation.AskAsync("status")).Output,
             StringComparison.Ordinal
         );

@@ -17,7 +17,7 @@ public sealed class DoctorTests
 
         Assert.Equal(ExitCode.Done, result.ExitCode);
         Assert.Equal(
-            "Nothing needs attention.\n1 more replica may fail. Safe to stop, one at a time: 0, 1, 2, 3.",
+            "Nothing needs attention.\n1 more replica may fail. Safe to stop, one at a time: replica 0, 1, 2, 3.",
             result.Text
         );
         Assert.Equal(
@@ -200,7 +200,7 @@ public sealed class DoctorTests
             }
         );
 
-        AssertWarning(result, "accusation", "No more replica may fail. Safe to stop, one at a time: 1.");
+        AssertWarning(result, "accusation", "No more replica may fail. Safe to stop, one at a time: replica 1.");
     }
 
     [Fact]
@@ -232,7 +232,7 @@ public sealed class DoctorTests
     {
         var result = Examine(static _ => Replica(3, 0, "", "Unreachable"));
 
-        AssertWarning(result, "unreachable", "No more replica may fail. Safe to stop, one at a time: 3.");
+        AssertWarning(result, "unreachable", "No more replica may fail. Safe to stop, one at a time: replica 3.");
     }
 
     [Fact]

@@ -2,7 +2,6 @@ using System.Diagnostics;
 using OrleansPbft.Core;
 using OrleansPbft.GrainStore;
 using OrleansPbft.Node;
-using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
 using OrleansPbft.Simulator.Cluster;

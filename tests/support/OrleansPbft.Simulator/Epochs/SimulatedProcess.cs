@@ -1,7 +1,6 @@
 using Microsoft.Extensions.Logging;
 using OrleansPbft.GrainStore;
 using OrleansPbft.Node;
-using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Services;
 using OrleansPbft.Simulator.Cluster;
 using OrleansPbft.Simulator.Storage;
