@@ -66,6 +66,10 @@ internal sealed class GrainOutcomeApplier(
             new FileStore(state),
         ];
 
+    /// <summary>The bytes that a change adds to the share of its call's member.</summary>
+    public static long GrowthOf(RowChange change) =>
+        IsCommon(change.After) ? 0 : change.After.Size - change.Before.Size + DerivedListings.Measure(change).Size;
+
     /// <inheritdoc cref="IReplicatedService.Restore"/>
     public bool Restore(StateTable state)
     {
@@ -93,7 +97,7 @@ internal sealed class GrainOutcomeApplier(
         _lastCalledAt = context.Timestamp;
         var read = OperationNotes.Read(notes);
         if (read.Member is not null)
-            Growth.Add(read.Member, changes.Sum(row => IsCommon(row.After) ? 0L : row.After.Size - row.Before.Size));
+            Growth.Add(read.Member, changes.Sum(GrowthOf));
         if (read.Refund is var (payer, bytes))
         {
             Growth.Add(payer, -bytes);

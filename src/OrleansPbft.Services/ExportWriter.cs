@@ -25,6 +25,10 @@ internal sealed class ExportWriter(Stream output, Stream spool, JavaScriptEncode
             Complete();
             WriteLine(service, row);
         }
+        else if (row.KeySpan.StartsWith(DerivedListings.Prefix))
+        {
+            return; // the lines of metadata have their terms
+        }
         else if (row.KeySpan is [ServiceState.FurtherPart, .. var key, _])
         {
             Join(Encoding.UTF8.GetString(key));

@@ -5,7 +5,7 @@ namespace OrleansPbft.Services;
 internal readonly record struct ExportedEntry(string Service, Row Entry)
 {
     /// <summary>The table whose values are in the <see cref="StoredForm"/>, and in an export are JSON.</summary>
-    public const string GrainsTable = "ReplicatedGrains/5";
+    public const string GrainsTable = DerivedListings.Table;
 
     /// <summary>Begins the keys of the grains' failed work, which the console reports.</summary>
     public const string FailedWorkPrefix = "~failed/";

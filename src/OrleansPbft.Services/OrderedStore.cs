@@ -30,6 +30,9 @@ internal sealed class OrderedStore
 
     public long Count => _table.Count;
 
+    /// <inheritdoc cref="StateTable.DerivesListings"/>
+    public bool DerivesListings => _table.DerivesListings;
+
     /// <inheritdoc cref="StateTable.Size"/>
     public long Size => _table.Size;
 
@@ -110,9 +113,7 @@ internal sealed class OrderedStore
     }
 
     /// <summary>Writes a copy of the key and the value, and returns the entry.</summary>
-    /// <exception cref="ArgumentException">
-    /// The key or the value exceeds the limits of a <see cref="Row"/>.
-    /// </exception>
+    /// <exception cref="ArgumentException">The key or the value exceeds the limits of a <see cref="Row"/>.</exception>
     /// <exception cref="InvalidOperationException">The key has a prefix that is still being deleted.</exception>
     public Row Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
@@ -196,7 +197,12 @@ internal sealed class OrderedStore
                     .Append(mark)
                     .TakeWhile((_, i) => i == 0 || BytesVisited < limit)
             )
+            {
+                var left = Size - row.Size;
                 _table.Apply(Row.Removal(row.KeySpan));
+                BytesVisited += left - Size; // its derived listings
+            }
+
             onFreed?.Invoke(mark, size - Size);
         }
 
@@ -214,9 +220,7 @@ internal sealed class OrderedStore
     }
 
     /// <summary>Replaces the contents. The store owns <paramref name="state"/> from then on.</summary>
-    /// <param name="mayHaveHidden">
-    /// False if the caller knows that the table has no marker row, which saves a search.
-    /// </param>
+    /// <param name="mayHaveHidden">False if the caller knows that the table has no marker row, which saves a search.</param>
     /// <returns>False if the table's header is not a revision. The store is then unchanged.</returns>
     public bool Restore(StateTable state, bool mayHaveHidden = true)
     {

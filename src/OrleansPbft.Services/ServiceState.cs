@@ -62,19 +62,32 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
         string? to = null,
         bool isDescending = false
     ) =>
-        Entries(prefix, from, to, isDescending)
+        Entries(BytesOf(prefix), from, to, isDescending)
             .Select(entry => (Encoding.UTF8.GetString(entry.Key.Span), ValueOf(entry)));
 
     /// <summary>Enumerates the keys with a prefix, without that prefix, from <paramref name="from"/> on.</summary>
     /// <param name="to">The exclusive upper bound, without the prefix. Null for no bound.</param>
     /// <param name="isDescending">True to begin with the last key, and end at <paramref name="from"/>.</param>
     public IEnumerable<string> Keys(string prefix, string from = "", string? to = null, bool isDescending = false) =>
-        Entries(prefix, from, to, isDescending)
+        Entries(BytesOf(prefix), from, to, isDescending)
             .Select(entry =>
             {
                 onUnseenBytes?.Invoke(entry.Value.Length);
                 return Encoding.UTF8.GetString(entry.Key.Span)[prefix.Length..];
             });
+
+    /// <inheritdoc cref="StateTable.DerivesListings"/>
+    public bool DerivesListings => store.DerivesListings;
+
+    /// <summary>Like <see cref="Keys"/>, but merges in the <see cref="DerivedListings"/> of the index with an id.</summary>
+    public IEnumerable<string> Listings(string id, string prefix, string from, string? to, bool isDescending)
+    {
+        return Row.Merge(Below([.. DerivedListings.Prefix, .. BytesOf(id + '/')]), Below(BytesOf(prefix)), isDescending)
+            .Select(static row => Encoding.UTF8.GetString(row.KeySpan));
+
+        IEnumerable<Row> Below(byte[] start) =>
+            Entries(start, from, to, isDescending).Select(row => Row.Removal(row.KeySpan[start.Length..]));
+    }
 
     /// <inheritdoc cref="OrderedStore.IsHidden"/>
     public bool IsHidden(string key) => store.IsHidden(BytesOf(key)) || store.IsHidden([FurtherPart, .. BytesOf(key)]);
@@ -220,12 +233,12 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
     /// <summary>False if the text has half a surrogate pair.</summary>
     public static bool IsUnicode(string text) => Utf16.IsValid(text);
 
-    private IEnumerable<Row> Entries(string prefix, string from, string? to = null, bool isDescending = false) =>
+    private IEnumerable<Row> Entries(byte[] prefix, string from, string? to, bool isDescending) =>
         store.Scan(
             KeyRange
-                .OfPrefix(BytesOf(prefix))
-                .AtLeast(BytesOf(prefix + from))
-                .Below(to is null ? [OrderedStore.HiddenMark] : BytesOf(prefix + to)),
+                .OfPrefix(prefix)
+                .AtLeast([.. prefix, .. BytesOf(from)])
+                .Below([.. prefix, .. to is null ? [OrderedStore.HiddenMark] : BytesOf(to)]),
             isDescending
         );
 

@@ -20,6 +20,9 @@ internal readonly struct GrainMetadata(ServiceState state, GrainPath grain)
     /// <summary>The row may grow in a deletion, because the history records that deletion.</summary>
     public static RowKind Kind { get; } = new(Prefix, OnImport.Convert, InQuota.Ignored) { IsByType = true };
 
+    /// <summary>The whole map; null if there is none.</summary>
+    public ReadOnlyMemory<byte>? Stored => state.FindMetadata(_key);
+
     public static string KeyOf(GrainPath grain) => Prefix + grain;
 
     /// <summary>What precedes a grain's key in the rows that may have its metadata.</summary>
@@ -31,12 +34,12 @@ internal readonly struct GrainMetadata(ServiceState state, GrainPath grain)
         stored is { } map && TryLocate(map.Span, name) is { } value ? map[value] : default(ReadOnlyMemory<byte>?);
 
     public ReadOnlyMemory<byte>? Find(string name) =>
-        Find(name == Erasure ? state.FindBytes(Prefix + _key) : state.FindMetadata(_key), name);
+        Find(name == Erasure ? state.FindBytes(Prefix + _key) : Stored, name);
 
     /// <param name="value">In the stored form; null to remove the value. Metadata without values is deleted.</param>
     public void Set(string name, byte[]? value)
     {
-        var stored = state.FindMetadata(_key);
+        var stored = Stored;
         if (value is not null && stored is { Span: var map } && TryLocate(map, name) is { } old)
         {
             state.PutMetadata(_key, [.. map[..old.Start], .. value, .. map[old.End..]], mayStayJoined: name != Erasure);

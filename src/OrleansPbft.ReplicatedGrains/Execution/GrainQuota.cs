@@ -29,6 +29,7 @@ internal readonly struct GrainQuota(RunningCall call)
             var kind = GrainRows.KindOf(key);
             if (kind?.Prefix == EventLog.MarkerPrefix && format.JoinsRows && key[kind.Prefix.Length] != '~')
                 continue; // a deletion moves a grain's marker there from its metadata
+            growth += DerivedListings.Measure(new(before, after)).Size;
             var rule = kind?.Quota ?? InQuota.Counted;
             erases |= rule == InQuota.Deletion;
             if (rule == InQuota.Counted && after.KeySpan is not [OrderedStore.HiddenMark, ..])

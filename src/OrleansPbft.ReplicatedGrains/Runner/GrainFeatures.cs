@@ -24,7 +24,7 @@ internal static class GrainFeatures
             new SchemaFeature(),
             new OwnerFeature(),
             new HistoryFeature(),
-            new MetadataFeature(),
+            new JoinedRowFeature(),
             new RemovedTypeFeature(),
             new WorkFeature(),
         ];

@@ -107,7 +107,7 @@ internal sealed class TestReplica : IGrainServiceObserver
     /// <exception cref="InvalidDataException">A line is malformed, or of another format.</exception>
     public StateTable Parse(string lines)
     {
-        var (table, revision) = (new StateTable(), 0L);
+        var (table, revision) = (new StateTable { DerivesListings = true }, 0L);
         List<Row> large = [];
         foreach (
             var (index, line) in lines

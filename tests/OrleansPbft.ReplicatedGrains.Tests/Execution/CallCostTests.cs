@@ -111,11 +111,11 @@ public sealed class CallCostTests
 
     /// <summary>The benchmarks' transfer: two grains with histories and an index, an event, and a call id.</summary>
     /// <remarks>
-    /// Each grain writes its record with its metadata, an entry, and an old and a new listing. It looks up only its record.
-    /// The id takes a row too.
+    /// Each grain writes its record with its metadata, and an entry. It looks up only its record. The id takes a row too.
+    /// The checkpoint adds each grain's old and new listing.
     /// </remarks>
     [Fact]
-    public void A_transfer_writes_9_rows_and_looks_up_3()
+    public void A_transfer_stores_9_rows_and_looks_up_3()
     {
         const int Transfers = 128;
         var replica = new CostedReplica(hasLedger: true, typeof(CostedWallet));

@@ -49,13 +49,16 @@ internal sealed class CheckpointBuilder(
         foreach (var table in previous.Ranges.GroupBy(static range => range.Table))
         {
             StateRange[] own = [.. table];
-            if (tables[table.Key] is [])
+            var changed = tables[table.Key];
+            if (changed is [])
             {
                 ranges.AddRange(own);
                 continue;
             }
 
-            batches.Add(new(table.Key, Apply(tables[table.Key], own)));
+            if (header.Tables[table.Key].Name == DerivedListings.Table)
+                changed = [.. changed, .. DerivedListings.Sum(changed)];
+            batches.Add(new(table.Key, Apply(changed, own)));
             var growth = own.Zip(table, static (after, before) => Math.Max(0, after.Weight - before.Weight)).Sum();
             ranges.AddRange(
                 new RangeBalancer(rangeBytes, new RowOverlay([batches[^1]], previousRows)).Balance(own, growth)

@@ -45,9 +45,7 @@ internal sealed class StateBuffer(StateSnapshot checkpoint, long cacheBytes = 1 
     }
 
     /// <summary>Returns the checkpoint that would follow now. It stays in memory until it is saved.</summary>
-    /// <param name="rangeBytes">
-    /// The size above which a range is split (<see cref="ProtocolOptions.RangeBytes"/>).
-    /// </param>
+    /// <param name="rangeBytes">The size above which a range is split (<see cref="ProtocolOptions.RangeBytes"/>).</param>
     /// <exception cref="DamagedStateException">
     /// A <see cref="StateRange"/> has grown so large that it must be split, but cannot be read.
     /// </exception>

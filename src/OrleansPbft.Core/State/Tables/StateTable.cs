@@ -33,6 +33,8 @@ internal sealed class StateTable
     private long _insertions;
     private RecentRows _recent;
     private QueueHeads? _heads; // of the base, which does not change until the next Rebase
+    private (StateTable Rows, List<RowChange> Backlog)? _listings; // once somebody has scanned them since the last Rebase
+    private long _listingsWeight;
 
     public StateTable() { }
 
@@ -51,7 +53,14 @@ internal sealed class StateTable
     /// <summary>How many bytes count against <see cref="ProtocolOptions.MaxStateMiB"/>: keys, values, and 14 for each entry.</summary>
     public long Size { get; private set; }
 
-    /// <summary>All rows, in the order of their keys. Unlike <see cref="Scan"/>, this counts no work.</summary>
+    /// <inheritdoc cref="TableBuffer.DerivesListings"/>
+    public bool DerivesListings
+    {
+        get => _committed?.DerivesListings ?? field;
+        init;
+    }
+
+    /// <summary>All rows but the derived ones, in the order of their keys. Unlike <see cref="Scan"/>, this counts no work.</summary>
     public IEnumerable<Row> Rows => ScanUncounted(KeyRange.All, isDescending: false);
 
     /// <summary>A digest of the header and all entries, to compare small tables in tests.</summary>
@@ -67,7 +76,7 @@ internal sealed class StateTable
     public long RowsScanned { get; set; }
 
     /// <inheritdoc cref="WriteSet.Weight"/>
-    public long WrittenWeight => _writes.Weight;
+    public long WrittenWeight => _writes.Weight + _listingsWeight;
 
     private QueueHeads Heads => _heads ??= new((keys, isDescending) => _committed!.Scan(keys, isDescending, _lease));
 
@@ -150,6 +159,7 @@ internal sealed class StateTable
     }
 
     /// <summary>Enumerates rows in either order, once. Later writes do not show.</summary>
+    /// <param name="keys">Only a range that begins among the <see cref="DerivedListings"/> has those.</param>
     public IEnumerable<Row> Scan(KeyRange keys, bool isDescending = false)
     {
         BytesVisited += Work.SeekBytes;
@@ -168,7 +178,27 @@ internal sealed class StateTable
     }
 
     /// <summary>Like <see cref="Scan"/>, for searches that only some replicas make, and that no result may show.</summary>
-    public IEnumerable<Row> ScanUncounted(KeyRange keys, bool isDescending)
+    public IEnumerable<Row> ScanUncounted(KeyRange keys, bool isDescending) =>
+        !DerivesListings ? ScanLayers(keys, isDescending)
+        : keys.From.StartsWith(DerivedListings.Prefix) ? OpenListings().ScanLayers(keys, isDescending)
+        : ScanLayers(keys.Below(DerivedListings.Prefix), isDescending);
+
+    /// <inheritdoc cref="TableBuffer.OpenListings"/>
+    private StateTable OpenListings()
+    {
+        var committed = _committed?.OpenListings(_lease);
+        var (rows, backlog) =
+            _listings is { } open && open.Rows._committed == committed
+                ? open
+                : (committed is null ? new() : new(committed, _lease), [.. _writes.ChangesSince(0)]);
+        _listings = null;
+        foreach (var change in DerivedListings.Sum(backlog))
+            rows.Replace(change);
+        _listings = (rows, []);
+        return rows;
+    }
+
+    private IEnumerable<Row> ScanLayers(KeyRange keys, bool isDescending)
     {
         var (written, insertions) = (_writes.ToSorted(keys), _insertions);
         keys = new(Cut(keys.From), keys.To is null ? null : Cut(keys.To));
@@ -234,7 +264,7 @@ internal sealed class StateTable
     public void Rebase(TableBuffer committed)
     {
         _writes.Clear();
-        (_recent, _heads) = (default, null);
+        (_recent, _heads, _listings, _listingsWeight) = (default, null, null, 0);
         _empty = EmptyRanges.None;
         _committed = committed;
         _header = committed.Header;
@@ -270,5 +300,10 @@ internal sealed class StateTable
 
         Count += by.Count - row.Count;
         Size += by.Size - row.Size;
+        if (DerivesListings && DerivedListings.Measure(new(row, by)) is (var count, var size, > 0 and var weight))
+        {
+            (Count, Size, _listingsWeight) = (Count + count, Size + size, _listingsWeight + weight);
+            _listings?.Backlog.Add(new(row, by));
+        }
     }
 }

@@ -18,13 +18,14 @@ internal sealed class TableBuffer
     private readonly byte _table;
     private readonly Action? _onDamage;
     private readonly KeyUpperBounds _upperBounds;
-    private readonly object _reading = new(); // held during each read, so that a lease can be revoked between two reads
+    private object _reading = new(); // held during each read, so that a lease can be revoked between two reads
     private ChangedRows _changed = new(); // in the current checkpoint interval
     private ChangedRows _sealed = new(); // in the previous interval, until its checkpoint and the caches have them
     private int? _cached; // how many of the sealed changes the caches have, once their checkpoint is the base
     private StateSnapshot _checkpoint;
     private QueueHeads _heads;
     private EmptyRanges _empty = EmptyRanges.None; // because of removals that are still in memory
+    private (TableBuffer Rows, List<RowChange> Backlog)? _listings; // once somebody has scanned them since the last checkpoint
 
     /// <param name="cacheBytes">About how much memory unchanged rows may take.</param>
     /// <param name="onDamage">
@@ -37,7 +38,8 @@ internal sealed class TableBuffer
         Cache = new(checkpoint, _table, cacheBytes);
         _onDamage = onDamage;
         (_checkpoint, _heads) = (checkpoint, HeadsOf(checkpoint));
-        (_, Count, Size, Header) = checkpoint.Header.Tables[table];
+        (var name, Count, Size, Header) = checkpoint.Header.Tables[table];
+        DerivesListings = name == DerivedListings.Table;
     }
 
     /// <summary>True if <see cref="StateTable.Replace"/> looks up its key. All tests and the simulator set the variable.</summary>
@@ -48,6 +50,9 @@ internal sealed class TableBuffer
     public static long VerifiedByThisThread { get; private set; }
 
     public RowCache Cache { get; }
+
+    /// <summary>True if the table has <see cref="DerivedListings"/>. They count in its size and weight.</summary>
+    public bool DerivesListings { get; }
 
     public ImmutableArray<byte> Header { get; set; }
 
@@ -128,7 +133,26 @@ internal sealed class TableBuffer
             yield return rows.Current;
     }
 
-    /// <summary>Sets or removes a row.</summary>
+    /// <summary>Returns a table whose scans show the <see cref="DerivedListings"/> of this one, until this one changes.</summary>
+    public TableBuffer OpenListings(TableLease? lease)
+    {
+        lock (_reading)
+        {
+            lease?.RequireValid();
+            var (rows, backlog) = _listings
+                ?? (
+                    new(_checkpoint, _table, cacheBytes: 0, _onDamage) { _reading = _reading },
+                    [.. _cached is null ? _sealed.Collect() : [], .. _changed.Collect()]
+                );
+            _listings = null; // in case the memory runs out halfway
+            foreach (var change in DerivedListings.Sum(backlog))
+                rows.Replace(change);
+            _listings = (rows, []);
+            return rows;
+        }
+    }
+
+    /// <summary>Sets or removes a row. A derived listing is ignored, because it follows from another row.</summary>
     /// <param name="isOfChangeSet">
     /// True to record the change even if the row stays the same. A <see cref="ChangeSet"/> that was fetched from a peer
     /// has such rows if one batch changed a row and another changed it back, and its digest covers them.
@@ -136,6 +160,8 @@ internal sealed class TableBuffer
     /// <inheritdoc cref="IRowReader.Get"/>
     public void Apply(Row change, bool isOfChangeSet = false)
     {
+        if (DerivesListings && change.KeySpan.StartsWith(DerivedListings.Prefix))
+            return;
         HashedKey key = change.KeySpan;
         var before = _changed.Find(key) ?? GetUnchanged(key);
         if (isOfChangeSet || !change.IsSameAs(before))
@@ -159,6 +185,11 @@ internal sealed class TableBuffer
         (Count, Size) = (Count + after.Count - before.Count, Size + after.Size - before.Size);
         ChangedWeight += after.Encoded.Length + StateRange.RowWeight;
         ChangesChecksum = (ChangesChecksum + Crc32C.Of(after.Encoded) + 1) * 0x9E3779B97F4A7C15;
+        if (DerivesListings && DerivedListings.Measure(new(before, after)) is (var count, var size, > 0 and var weight))
+        {
+            (Count, Size, ChangedWeight) = (Count + count, Size + size, ChangedWeight + weight);
+            _listings?.Backlog.Add(new(before, after));
+        }
     }
 
     /// <inheritdoc cref="ChangedRows.Collect"/>
@@ -181,7 +212,7 @@ internal sealed class TableBuffer
     {
         (_checkpoint, _heads) = (checkpoint, HeadsOf(checkpoint));
         Cache.MoveTo(checkpoint);
-        _cached = 0;
+        (_cached, _listings) = (0, null);
         UpdateCaches(MaxUpdatesAtOnce);
         _empty = _empty.RemoveShort(out _);
     }

@@ -33,7 +33,7 @@ internal sealed class IndexQuery(GrainTransaction transaction, GrainClass grain,
             if (unindexed > 0 && (unindexed = store!.Status.Unindexed) > 0 && !allowsIncomplete)
                 throw RefuseIncomplete(index, unindexed);
 
-            var page = KeyPages.Take(store?.Scan(bounds) ?? [], limit, accept);
+            var page = KeyPages.Take(store?.Scan(transaction.Format, bounds) ?? [], limit, accept);
             return new(page.Keys, page.Next is null ? null : KeyBounds.CursorOf(page.Next), unindexed);
         }
         finally

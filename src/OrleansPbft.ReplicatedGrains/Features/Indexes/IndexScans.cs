@@ -63,7 +63,7 @@ internal static class IndexScans
     {
         var next = drop.VisitSlice(call, GrainMetadata.PrefixesOf(drop.Grain, call.Format), key =>
         {
-            new GrainMetadata(call.State, new(drop.Grain, key)).Set(IndexRows.NameOfTerm(drop.Prefix), null);
+            new IndexRows(call.State, drop.Grain, drop.Prefix).RemoveTerm(key, call.Format);
             return (key.Length, Steps: 0);
         });
         if (next is not null)

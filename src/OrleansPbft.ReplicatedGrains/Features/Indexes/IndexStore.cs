@@ -18,8 +18,8 @@ internal sealed class IndexStore(ServiceState state, GrainIndex index, string pr
         );
 
     /// <summary>Enumerates the listed grains in a range of terms, each with its row's key for a cursor.</summary>
-    public IEnumerable<(string Key, string Row)> Scan(KeyBounds bounds) =>
-        Scan(bounds.From, bounds.To, bounds.IsDescending).Select(row => (KeyIn(row), row));
+    public IEnumerable<(string Key, string Row)> Scan(GrainFormat format, KeyBounds bounds) =>
+        Scan(format, bounds.From, bounds.To, bounds.IsDescending).Select(row => (KeyIn(row), row));
 
     private string KeyIn(string row)
     {

@@ -15,7 +15,7 @@ internal static class WorkKinds
                 transaction.RunCallback(sender: null, grain => OutboxAnswers.Deliver(grain, callback)),
             IndexFill fill => () => IndexScans.Run(fill, transaction),
             IndexDrop drop => () => IndexScans.Run(drop, transaction.Call!),
-            MetadataJoin scan => () => MetadataFeature.Run(scan, transaction.Call!),
+            MetadataJoin scan => () => JoinedRowFeature.Run(scan, transaction.Call!),
             OwnerFill fill when OwnerIndexScan.Runs(fill) => () => OwnerIndexScan.Run(fill, transaction),
             OwnerFill fill => () => OwnerScan.Run(fill, transaction),
             MigrationScan scan => () => new MigrationSlice(scan).Run(transaction),

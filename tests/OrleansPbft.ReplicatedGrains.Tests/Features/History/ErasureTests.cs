@@ -222,9 +222,9 @@ public sealed class ErasureTests
     private static string PlaceOf(string table, Row row)
     {
         var key =
-            table == ReplicatedGrainService.TableName
-                ? Encoding.UTF8.GetString(row.KeySpan.TrimStart(ServiceState.FurtherPart))
-                : null;
+            table != ReplicatedGrainService.TableName ? null
+            : row.KeySpan.StartsWith(DerivedListings.Prefix) ? IndexRows.Prefix
+            : Encoding.UTF8.GetString(row.KeySpan.TrimStart(ServiceState.FurtherPart));
         return key?.Split('/', ':') switch
         {
             null when table.Length == 0 => "sessions", // that table has no name

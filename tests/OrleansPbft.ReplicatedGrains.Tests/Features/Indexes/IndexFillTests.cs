@@ -295,12 +295,12 @@ public sealed class IndexFillTests
         var before = service.State.RowsScanned;
 
         runner.Inspect(GrainCall.FindKeys("Asset", "Owner", Ann.Query, KeyBounds.CursorOf("ann\0\05"), limit: 10));
-        Assert.Equal(1 + 10 + 1, service.State.RowsScanned - before); // a seek, the page, and whether there is more
+        Assert.Equal(2 + 10 + 1, service.State.RowsScanned - before); // two seeks, the page, and whether there is more
 
         Assert.Equal(0, CountWrites("ann"));
         before = service.State.RowsScanned;
-        Assert.Equal(1 + 3, CountWrites("bob")); // the import has left the metadata in its own row
-        Assert.Equal(1 + 2, CountWrites("cy"));
+        Assert.Equal(1 + 1, CountWrites("bob")); // the import has left the metadata in its own row
+        Assert.Equal(1, CountWrites("cy"));
         Assert.Equal(before, service.State.RowsScanned);
 
         int CountWrites(string owner)

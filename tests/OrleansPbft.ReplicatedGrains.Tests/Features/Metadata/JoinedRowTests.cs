@@ -1,6 +1,7 @@
 using System.Text;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
@@ -76,6 +77,38 @@ public sealed class JoinedRowTests
     }
 
     [Fact]
+    public void An_outcome_has_no_listing_but_its_member_pays_for_it()
+    {
+        var grains = Start(version: 3);
+        grains.Call(Store("a", "x"));
+        var (service, size) = (grains.Service, grains.Service.State.Size);
+
+        var changes = service.Apply(Store("a", "xyz").Encode(), new(default, new(9), new(9), 0, 0, 3)).Changes;
+
+        Assert.DoesNotContain(changes, static change => change.After.KeySpan.StartsWith("~index/"u8));
+        Assert.Equal(2, changes.Sum(static change => DerivedListings.Measure(change).Size));
+        Assert.Equal(service.State.Size - size, changes.Sum(GrainOutcomeApplier.GrowthOf));
+    }
+
+    /// <summary>Most of that metadata is in further rows, which the derivation does not see.</summary>
+    [Fact]
+    public void A_term_is_found_after_the_metadata_has_outgrown_one_row()
+    {
+        var grains = Start(version: 3);
+        grains.Call(Store("a", "x"));
+        var metadata = new GrainMetadata(grains.Service.Values, new(nameof(Crate), "a"));
+        metadata.Set("0", Formats.Text.Encode(new('p', ServiceState.PartBytes)));
+        grains.State.Commit();
+        Assert.Equal(["a"], Find(grains, "x"));
+
+        grains.Call(Store("a", "y"));
+
+        Assert.Empty(Find(grains, "x"));
+        Assert.Equal(["a"], Find(grains, "y"));
+        grains.State.TakeSnapshot().Verify();
+    }
+
+    [Fact]
     public void An_idle_cluster_begins_the_scan_by_itself()
     {
         var old = Start(version: 2);
@@ -127,9 +160,26 @@ public sealed class JoinedRowTests
 
         plain.Call(CallOf("a", nameof(ICrate.Delete)));
         Assert.Contains(ExportGrains(plain), static line => line.Contains("x\\u0000", StringComparison.Ordinal));
+        Assert.NotEqual(0, CountListings(plain));
         plain.RunScheduled();
 
+        Assert.Equal(0, CountListings(plain));
         Assert.DoesNotContain(ExportGrains(plain), static line => line.Contains("x\\u0000", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public void The_listings_of_a_removed_type_go_with_its_rows()
+    {
+        var grains = Start(version: 3);
+        grains.Call(Store("a", "x"));
+        grains.Call(Store("b", "x", Large));
+        Assert.Equal(2, CountListings(grains));
+
+        var without = grains.UpgradeTo(removals: ["type:Crate"], typeof(Dossier));
+        without.RunScheduled();
+
+        Assert.Equal(0, CountListings(without));
+        without.State.TakeSnapshot().Verify();
     }
 
     [Fact]
@@ -172,6 +222,15 @@ public sealed class JoinedRowTests
 
     private static GrainCall Store(string key, string label, int padding = 0) =>
         CallOf(key, nameof(ICrate.Store), label, padding);
+
+    private static IReadOnlyList<string> Find(ExecutedGrains grains, string label)
+    {
+        var query = GrainCall.FindKeys(nameof(Crate), nameof(Crate.Label), ValueRange.Of(label).Query, null, limit: 10);
+        return ServiceJson.Decode<IndexPage>(grains.Service.Query(query.Encode()).Result.Data.Span).Keys;
+    }
+
+    private static int CountListings(ExecutedGrains grains) =>
+        grains.Service.State.Scan(KeyRange.OfPrefix(DerivedListings.Prefix)).Count();
 
     private static int CountJoined(ExecutedGrains grains) =>
         grains.Service.State.Rows.Count(static row => !JoinedRow.Split(row).Metadata.IsEmpty);

@@ -1,7 +1,7 @@
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Moves the <see cref="GrainMetadata"/> of small grains into their records' rows, as calls or a scan reach them.</summary>
-internal sealed class MetadataFeature : CheckedFeature
+internal sealed class JoinedRowFeature : CheckedFeature
 {
     public override bool IsOutdated(
         ServiceState state,

@@ -1,9 +1,9 @@
-namespace OrleansPbft.Services;
+namespace OrleansPbft.Core;
 
 /// <summary>The row of a small grain that has the grain's metadata too, so that a call reads, hashes and stores one row.</summary>
 /// <remarks>
 /// Encoded: C1, which MessagePack never uses ‖ the metadata's length (u8) ‖ metadata ‖ record. All other grains have their
-/// metadata in a row of its own. <see cref="ServiceState"/> and exports show two values in both cases.
+/// metadata in a row of its own. <c>ServiceState</c> and exports show two values in both cases.
 /// </remarks>
 internal static class JoinedRow
 {
@@ -23,9 +23,7 @@ internal static class JoinedRow
 
     /// <summary>The metadata is empty unless the row is joined.</summary>
     public static (ReadOnlyMemory<byte> Record, ReadOnlyMemory<byte> Metadata) Split(Row row) =>
-        row.KeySpan is [not (OrderedStore.HiddenMark or ServiceState.FurtherPart), ..]
-            ? Split(row.Value)
-            : (row.Value, default);
+        row.KeySpan is [< 0xFE, ..] ? Split(row.Value) : (row.Value, default); // higher keys are no texts
 
     public static (ReadOnlyMemory<byte> Record, ReadOnlyMemory<byte> Metadata) Split(ReadOnlyMemory<byte> value) =>
         value.Span is [Mark, var length, .. var rest] && length < rest.Length
