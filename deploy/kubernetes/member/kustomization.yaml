@@ -9,4 +9,4 @@ images:
   # Put your registry and version here.
   - name: orleanspbft
     newName: registry.example/orleanspbft
-    newTag: 1.0.0
+    newTag: 2.0.0

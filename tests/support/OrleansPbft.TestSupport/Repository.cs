@@ -9,7 +9,7 @@ internal static class Repository
     public static string FrozenRc3 => Path.Combine(Frozen, "1.0.0-rc.3");
 
     /// <summary>The folder of each release whose files this build must read, execute and serve.</summary>
-    public static IEnumerable<string> FrozenReleases => Directory.GetDirectories(Frozen, "1.*").Except([FrozenRc3]);
+    public static IEnumerable<string> FrozenReleases => Directory.GetDirectories(Frozen, "*.*.*").Except([FrozenRc3]);
 
     /// <summary>
     /// The folders that compatibility tests check: the folder that eng/freeze is creating, or else those of all
@@ -19,10 +19,10 @@ internal static class Repository
 
     /// <summary>Likewise for the second set of each release, which eng/freeze-harbour records.</summary>
     public static IEnumerable<string> HarboursUnderTest =>
-        Freezing is null ? Directory.GetDirectories(Path.Combine(Frozen, "harbour"), "1.*") : [$"{Freezing}-harbour"];
+        Freezing is null ? Directory.GetDirectories(Path.Combine(Frozen, "harbour"), "*.*.*") : [$"{Freezing}-harbour"];
 
     /// <summary>The third set of each release, which eng/freeze-depot records.</summary>
-    public static IEnumerable<string> Depots => Directory.GetDirectories(Path.Combine(Frozen, "depot"), "1.*");
+    public static IEnumerable<string> Depots => Directory.GetDirectories(Path.Combine(Frozen, "depot"), "*.*.*");
 
     /// <inheritdoc cref="FrozenUnderTest"/>
     public static IEnumerable<string> DepotsUnderTest => Freezing is null ? Depots : [$"{Freezing}-depot"];
