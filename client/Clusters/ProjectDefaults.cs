@@ -8,9 +8,7 @@ namespace OrleansPbft.ClientConsole.Clusters;
 /// The default of --orleans, which joins the silos into one Orleans cluster instead of running them independently.
 /// </param>
 /// <param name="Domains">The default of --role-authority.</param>
-/// <param name="Options">
-/// Values of --option, such as LedgerMiB=256. Values on the command line override these values.
-/// </param>
+/// <param name="Options">Values of --option, such as LedgerMiB=256. Values on the command line override these values.</param>
 internal sealed record ProjectDefaults(bool Orleans = false, DomainDefaults[]? Domains = null, string[]? Options = null)
 {
     public const string FileName = "cluster-defaults.json";

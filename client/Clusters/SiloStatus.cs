@@ -3,9 +3,7 @@ using OrleansPbft.ClientConsole.Commands;
 namespace OrleansPbft.ClientConsole.Clusters;
 
 /// <summary>The status of a member's silo, as read from its folder.</summary>
-/// <param name="Replica">
-/// The index of the member's replica; null if the member is not in the current configuration.
-/// </param>
+/// <param name="Replica">The index of the member's replica; null if the member is not in the current configuration.</param>
 /// <param name="Endpoint">The address of the silo's HTTP API; null if the folder does not specify one.</param>
 internal sealed record SiloStatus(
     [property: JsonIgnore] SiloFolder Folder,

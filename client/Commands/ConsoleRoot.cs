@@ -9,9 +9,7 @@ internal sealed record CommandGroup(string Heading, Command[] Commands);
 /// <summary>The tree of all commands, and its help.</summary>
 internal sealed class ConsoleRoot : RootCommand
 {
-    /// <param name="words">
-    /// A command line, to leave out top-level commands that it does not name; null for all commands.
-    /// </param>
+    /// <param name="words">A command line, to leave out top-level commands that it does not name; null for all commands.</param>
     public ConsoleRoot(CommandContext context, IReadOnlyList<string>? words = null)
         : base("A client of an OrleansPbft cluster. Without a command it opens a prompt.")
     {

@@ -59,9 +59,7 @@ internal static class FederationGenerator
     }
 
     /// <summary>Creates the folder and the keys of one member.</summary>
-    /// <param name="cluster">
-    /// The cluster that the member will join; null if the member is a founder of a new cluster.
-    /// </param>
+    /// <param name="cluster">The cluster that the member will join; null if the member is a founder of a new cluster.</param>
     /// <param name="admin">The administrator's key, of which the folder gets the public key; null to make one.</param>
     /// <exception cref="IOException">The folder is not empty, or cannot be written.</exception>
     public static CommandOutput MakeMember(

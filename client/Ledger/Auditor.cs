@@ -52,9 +52,7 @@ internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo 
     }
 
     /// <exception cref="AuditFailedException">The cluster's ledger does not extend the pinned checkpoint.</exception>
-    /// <exception cref="InvalidDataException">
-    /// The entries that follow the pinned ones are no longer retained.
-    /// </exception>
+    /// <exception cref="InvalidDataException">The entries that follow the pinned ones are no longer retained.</exception>
     public async Task CatchUpAsync(CancellationToken cancelled)
     {
         var range = await _ledger.GetRangeAsync(cancelled);

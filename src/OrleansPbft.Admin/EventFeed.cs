@@ -9,9 +9,7 @@ internal static class EventFeed
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>Returns events as they happen, until the silo ends the stream or the connection is lost.</summary>
-    /// <param name="after">
-    /// The id of the last event that the caller has seen. 0 starts with the oldest retained event.
-    /// </param>
+    /// <param name="after">The id of the last event that the caller has seen. 0 starts with the oldest retained event.</param>
     /// <exception cref="PbftRefusedException">The silo does not record events, or has too many listeners.</exception>
     /// <exception cref="PbftConnectionException">
     /// The silo cannot be reached, the response is not a valid event stream, or the connection fails.

@@ -58,9 +58,7 @@ public interface IPbftClient
         operation.SubmitAsync(this, cancellationToken);
 
     /// <summary>Selects the service that operations are sent to. By default, a client addresses the cluster's first service.</summary>
-    /// <param name="service">
-    /// One of <see cref="ClusterInfo.Services"/>, such as <see cref="PbftServices.Grains"/>.
-    /// </param>
+    /// <param name="service">One of <see cref="ClusterInfo.Services"/>, such as <see cref="PbftServices.Grains"/>.</param>
     /// <returns>A client for that service, which signs and sends its requests through this client.</returns>
     IPbftClient For(string service);
 

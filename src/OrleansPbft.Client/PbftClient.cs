@@ -190,9 +190,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// The results on which f + 1 replicas agree, in the order of the operations. If the service refuses an operation,
     /// the method does not throw, so check the <see cref="OperationResult.Status"/> of each result.
     /// </returns>
-    /// <exception cref="ArgumentException">
-    /// The bundle is empty, has too many operations, or has too many bytes.
-    /// </exception>
+    /// <exception cref="ArgumentException">The bundle is empty, has too many operations, or has too many bytes.</exception>
     /// <exception cref="OperationCanceledException"><paramref name="cancellationToken"/> was cancelled.</exception>
     /// <exception cref="PbftTimeoutException">
     /// Fewer than f + 1 matching replies arrived before the time-out, which is
@@ -212,9 +210,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// <exception cref="PbftResultDroppedException">
     /// The operations were executed, but the cluster no longer keeps their results.
     /// </exception>
-    /// <exception cref="PbftNotListedException">
-    /// This client is not on the cluster's list of allowed clients.
-    /// </exception>
+    /// <exception cref="PbftNotListedException">This client is not on the cluster's list of allowed clients.</exception>
     /// <exception cref="PbftFaultyClusterException">The replies show that more than f replicas are faulty.</exception>
     /// <exception cref="OperationRejectedException">
     /// The caller is code that the replicas execute, such as a replicated grain. Such code must not use a client.
@@ -298,9 +294,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// <see cref="OperationResult.Status"/> of each result. <see cref="BundleAnswer.Path"/> says whether the read had
     /// to be ordered.
     /// </returns>
-    /// <exception cref="ArgumentException">
-    /// The bundle is empty, has too many operations, or has too many bytes.
-    /// </exception>
+    /// <exception cref="ArgumentException">The bundle is empty, has too many operations, or has too many bytes.</exception>
     /// <exception cref="PbftException">
     /// No result was accepted, for one of the reasons that
     /// <see cref="SubmitAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"/> lists.
@@ -352,9 +346,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// </returns>
     /// <exception cref="ArgumentOutOfRangeException">The index is negative.</exception>
     /// <exception cref="NotSupportedException">The cluster keeps no ledger.</exception>
-    /// <exception cref="PbftOperationException">
-    /// There is no such entry, or the replicas no longer retain it.
-    /// </exception>
+    /// <exception cref="PbftOperationException">There is no such entry, or the replicas no longer retain it.</exception>
     /// <exception cref="PbftTimeoutException">
     /// No quorum signed within <see cref="PbftClientOptions.RequestTimeout"/>. It is safe to ask again.
     /// </exception>

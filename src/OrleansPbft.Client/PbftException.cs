@@ -73,9 +73,7 @@ public sealed class PbftNotListedException : PbftException
 {
     /// <summary>Creates the exception, with a message that says how to get the client listed.</summary>
     /// <param name="client">The id of the refused client.</param>
-    /// <param name="mayHaveExecuted">
-    /// Whether the request was sent. Replicas with another list may have executed it.
-    /// </param>
+    /// <param name="mayHaveExecuted">Whether the request was sent. Replicas with another list may have executed it.</param>
     public PbftNotListedException(ClientId client, bool mayHaveExecuted)
         : this(
             $"This cluster serves only listed clients, and the client {client} is not on its list. Run 'pbft keys consent FILE NAME@DOMAIN', or give only a member's name. "

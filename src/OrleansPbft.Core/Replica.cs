@@ -33,9 +33,7 @@ internal sealed class Replica : IReplicaState
     private readonly ReplicaComponent[] _components;
 
     /// <summary>Creates a replica in view 0, at the start of its epoch.</summary>
-    /// <exception cref="ArgumentException">
-    /// The options contradict each other, or the replica is not in the cluster.
-    /// </exception>
+    /// <exception cref="ArgumentException">The options contradict each other, or the replica is not in the cluster.</exception>
     public Replica(ReplicaId self, ProtocolOptions options, ReplicatedState state)
     {
         if (options.Problems() is [var problem, ..])

@@ -7,9 +7,7 @@ namespace OrleansPbft.Gateway;
 internal static class SiloTls
 {
     /// <summary>Makes the options for inbound and outbound connections.</summary>
-    /// <param name="own">
-    /// Gets this side's current certificate, which changes when a silo's TLS key is replaced.
-    /// </param>
+    /// <param name="own">Gets this side's current certificate, which changes when a silo's TLS key is replaced.</param>
     /// <param name="isMember">Decides whether the other side's key is admitted.</param>
     public static TlsOptions CreateOptions(Func<X509Certificate2> own, Func<PublicKey, bool> isMember) =>
         new()

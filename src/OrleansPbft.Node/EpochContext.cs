@@ -124,17 +124,13 @@ internal sealed class EpochContext : IReplicaEpoch
 
     /// <summary>Creates the context for a silo that hosts only the replica of <paramref name="member"/>.</summary>
     /// <param name="own">The silo's own options. The cluster's agreed options override them.</param>
-    /// <param name="votingKey">
-    /// The key of the member's replica; null if no replica runs. The caller disposes of the key.
-    /// </param>
+    /// <param name="votingKey">The key of the member's replica; null if no replica runs. The caller disposes of the key.</param>
     /// <param name="inactive">Why the member runs no replica; null if it runs a replica.</param>
     /// <param name="proposed">
     /// A proposed configuration to use in place of the file's current configuration. The result is then only for a dry
     /// run, and must not be used to run a replica.
     /// </param>
-    /// <param name="signatures">
-    /// A verifier whose cache the members of a simulation share; null to create a new verifier.
-    /// </param>
+    /// <param name="signatures">A verifier whose cache the members of a simulation share; null to create a new verifier.</param>
     public static EpochContext CreateMember(
         ClusterFile file,
         string member,

@@ -21,9 +21,7 @@ public static class ProjectionServiceCollectionExtensions
     /// </typeparam>
     /// <returns><paramref name="services"/>, for chaining.</returns>
     /// <exception cref="ArgumentNullException"><paramref name="map"/> is null.</exception>
-    /// <exception cref="ArgumentException">
-    /// Two mappings share a row class, or a value's type cannot be deserialized.
-    /// </exception>
+    /// <exception cref="ArgumentException">Two mappings share a row class, or a value's type cannot be deserialized.</exception>
     /// <example>
     /// <code>
     /// builder.Services.AddPbftProjection&lt;Reports&gt;(

@@ -12,12 +12,8 @@ public static class GrainDataExtensions
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>A page of keys, sorted by their UTF-8 bytes. A page of long keys may be shorter than the limit.</returns>
     /// <exception cref="UnauthorizedAccessException">The client may not read the keys.</exception>
-    /// <exception cref="PbftOperationException">
-    /// The limit is out of range, or the cluster has no such grain type.
-    /// </exception>
-    /// <exception cref="PbftException">
-    /// The cluster did not answer, or refused the request for another reason.
-    /// </exception>
+    /// <exception cref="PbftOperationException">The limit is out of range, or the cluster has no such grain type.</exception>
+    /// <exception cref="PbftException">The cluster did not answer, or refused the request for another reason.</exception>
     public static Task<KeyPage> ListKeysAsync<TGrain>(
         this IPbftClient client,
         string? after = null,
@@ -114,9 +110,7 @@ public static class GrainDataExtensions
     /// <summary>Checks whether a grain exists. The grain class must allow <see cref="GrainData.Keys"/>.</summary>
     /// <returns>True if fields, a state or a collection are stored for the grain.</returns>
     /// <exception cref="UnauthorizedAccessException">The client may not read this key.</exception>
-    /// <exception cref="PbftException">
-    /// The cluster did not answer, or refused the request for another reason.
-    /// </exception>
+    /// <exception cref="PbftException">The cluster did not answer, or refused the request for another reason.</exception>
     public static Task<bool> ExistsAsync<TGrain>(
         this IPbftClient client,
         GrainKey key,
@@ -133,9 +127,7 @@ public static class GrainDataExtensions
     /// grain has none of these.
     /// </returns>
     /// <exception cref="UnauthorizedAccessException">The client may not read this grain's state.</exception>
-    /// <exception cref="PbftException">
-    /// The cluster did not answer, or refused the request for another reason.
-    /// </exception>
+    /// <exception cref="PbftException">The cluster did not answer, or refused the request for another reason.</exception>
     public static Task<JsonElement?> GetStateAsync<TGrain>(
         this IPbftClient client,
         GrainKey key,
@@ -158,9 +150,7 @@ public static class GrainDataExtensions
     /// <exception cref="UnauthorizedAccessException">The client may not read this grain's state.</exception>
     /// <exception cref="PbftOperationException">There is no such collection, or the range, cursor or limit is invalid.</exception>
     /// <exception cref="PbftResultUnreadableException">The entries do not fit <typeparamref name="TEntry"/>.</exception>
-    /// <exception cref="PbftException">
-    /// The cluster did not answer, or refused the request for another reason.
-    /// </exception>
+    /// <exception cref="PbftException">The cluster did not answer, or refused the request for another reason.</exception>
     public static async Task<EntryPage<TEntry>> ReadEntriesAsync<TGrain, TEntry>(
         this IPbftClient client,
         GrainKey key,
@@ -195,9 +185,7 @@ public static class GrainDataExtensions
     /// </summary>
     /// <param name="client">The client that signs the read.</param>
     /// <param name="key">Only the events of the grain with this key; null for all.</param>
-    /// <param name="after">
-    /// The position of the last handled event; null to start with the oldest retained event.
-    /// </param>
+    /// <param name="after">The position of the last handled event; null to start with the oldest retained event.</param>
     /// <param name="cancellationToken">Ends the subscription.</param>
     /// <returns>An endless sequence of events. The exceptions are thrown during its enumeration.</returns>
     /// <exception cref="PbftEventsExpiredException">
@@ -205,9 +193,7 @@ public static class GrainDataExtensions
     /// <paramref name="after"/> is not a position in this cluster's log, for example because a recovery lost its event.
     /// </exception>
     /// <exception cref="UnauthorizedAccessException">The client may not read these events.</exception>
-    /// <exception cref="PbftException">
-    /// The cluster did not answer, or refused the request for another reason.
-    /// </exception>
+    /// <exception cref="PbftException">The cluster did not answer, or refused the request for another reason.</exception>
     /// <example>
     /// <code>
     /// await foreach (var published in client.WatchAsync&lt;IAccount&gt;("alice"))
@@ -245,9 +231,7 @@ public static class GrainDataExtensions
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>The position, which is usually that of the newest event.</returns>
     /// <exception cref="UnauthorizedAccessException">The client may not read these events.</exception>
-    /// <exception cref="PbftException">
-    /// The cluster did not answer, or refused the request for another reason.
-    /// </exception>
+    /// <exception cref="PbftException">The cluster did not answer, or refused the request for another reason.</exception>
     public static Task<EventPosition> GetLatestEventPositionAsync<TGrain>(
         this IPbftClient client,
         GrainKey? key = null,

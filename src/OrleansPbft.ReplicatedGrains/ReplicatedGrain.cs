@@ -145,9 +145,7 @@ public abstract class ReplicatedGrain : IGrainBase, IGrainInstance
     public virtual Task OnActivateAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     /// <summary>Schedules a call of the grain's <see cref="IRemindable"/>, as a transaction of its own.</summary>
-    /// <param name="reminderName">
-    /// A name of 1 to 200 characters. An existing reminder with this name is replaced.
-    /// </param>
+    /// <param name="reminderName">A name of 1 to 200 characters. An existing reminder with this name is replaced.</param>
     /// <param name="dueTime">The delay until the first tick, from zero to ten years.</param>
     /// <param name="period">
     /// The time between ticks, from one second to ten years; <see cref="Timeout.InfiniteTimeSpan"/> for a single tick.
@@ -310,9 +308,7 @@ public abstract class ReplicatedGrain : IGrainBase, IGrainInstance
     }
 
     /// <summary>Publishes an event. Subscribers receive it if the transaction commits, and only then.</summary>
-    /// <param name="event">
-    /// The event, of up to 16 KiB as JSON. Its name is the <c>[Alias]</c> or the name of its class.
-    /// </param>
+    /// <param name="event">The event, of up to 16 KiB as JSON. Its name is the <c>[Alias]</c> or the name of its class.</param>
     /// <exception cref="OperationRejectedException">
     /// The event is too large or cannot be serialized, or the call is read-only.
     /// </exception>
@@ -421,9 +417,7 @@ public abstract class ReplicatedGrain<TState> : ReplicatedGrain
 
     /// <summary>Stores the state even if it is still the default. A changed state is stored without calling this method.</summary>
     /// <returns>A completed task.</returns>
-    /// <exception cref="OperationRejectedException">
-    /// The state cannot be serialized, or the call is read-only.
-    /// </exception>
+    /// <exception cref="OperationRejectedException">The state cannot be serialized, or the call is read-only.</exception>
     protected Task WriteStateAsync() => Storage.WriteStateAsync();
 
     /// <summary>Discards the changes that this call has made to the state since the state was last written.</summary>

@@ -54,9 +54,7 @@ public abstract class ReplicatedJournaledGrain<TState, TEvent> : ReplicatedGrain
     /// Raises an event, which is applied to <see cref="TentativeState"/> at once, and to <see cref="State"/> when the
     /// event is confirmed.
     /// </summary>
-    /// <exception cref="OperationRejectedException">
-    /// The call is read-only, or an event cannot be serialized.
-    /// </exception>
+    /// <exception cref="OperationRejectedException">The call is read-only, or an event cannot be serialized.</exception>
     /// <exception cref="ArgumentNullException">An event is null.</exception>
     protected virtual void RaiseEvent<T>(T @event)
         where T : TEvent => RaiseEvents([@event]);

@@ -23,9 +23,7 @@ public static class RoleExtensions
     /// The name belongs to another key or to a server's user, the key has another name or has not consented to this
     /// one, or the name or the roles are invalid.
     /// </exception>
-    /// <exception cref="PbftException">
-    /// The cluster did not answer, or refused the request for another reason.
-    /// </exception>
+    /// <exception cref="PbftException">The cluster did not answer, or refused the request for another reason.</exception>
     public static Task SetRolesAsync(
         this IPbftClient authority,
         ClientId client,
@@ -120,9 +118,7 @@ public static class RoleExtensions
     /// <paramref name="authority"/> is not a role authority, or the change reaches beyond its domain and roles.
     /// </exception>
     /// <exception cref="PbftOperationException">The client has no name, or the grant is malformed.</exception>
-    /// <exception cref="PbftException">
-    /// The cluster did not answer, or refused the request for another reason.
-    /// </exception>
+    /// <exception cref="PbftException">The cluster did not answer, or refused the request for another reason.</exception>
     public static Task AllowUsersAsync(
         this IPbftClient authority,
         ClientId client,
@@ -138,9 +134,7 @@ public static class RoleExtensions
     /// <exception cref="UnauthorizedAccessException">
     /// <paramref name="authority"/> is not a role authority, or the change reaches beyond its domain and roles.
     /// </exception>
-    /// <exception cref="PbftException">
-    /// The cluster did not answer, or refused the request for another reason.
-    /// </exception>
+    /// <exception cref="PbftException">The cluster did not answer, or refused the request for another reason.</exception>
     public static Task RemoveRolesAsync(
         this IPbftClient authority,
         ClientId client,
@@ -152,9 +146,7 @@ public static class RoleExtensions
     /// <exception cref="UnauthorizedAccessException">
     /// <paramref name="authority"/> is neither a role authority nor a member.
     /// </exception>
-    /// <exception cref="PbftException">
-    /// The cluster did not answer, or refused the request for another reason.
-    /// </exception>
+    /// <exception cref="PbftException">The cluster did not answer, or refused the request for another reason.</exception>
     public static Task<IReadOnlyList<ClientInfo>> ListRolesAsync(
         this IPbftClient authority,
         CancellationToken cancellationToken = default
@@ -164,9 +156,7 @@ public static class RoleExtensions
     /// <remarks>A <see cref="SigningClient"/> verifies the answer's receipt. Its relay refuses a key that has no name.</remarks>
     /// <returns>The name and roles; null if the role authority has not named the client.</returns>
     /// <exception cref="UnauthorizedAccessException">The client may not call on behalf of its user.</exception>
-    /// <exception cref="PbftException">
-    /// The cluster did not answer, or refused the request for another reason.
-    /// </exception>
+    /// <exception cref="PbftException">The cluster did not answer, or refused the request for another reason.</exception>
     public static Task<ClientInfo?> GetOwnRolesAsync(
         this IPbftClient client,
         CancellationToken cancellationToken = default

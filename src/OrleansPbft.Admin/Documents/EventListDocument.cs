@@ -16,9 +16,7 @@ public sealed record EventListDocument(EventDocument[] Items)
     /// <param name="limit">The maximum number of events.</param>
     /// <param name="cancellationToken">Cancels the request.</param>
     /// <returns>The most recent events, oldest first.</returns>
-    /// <exception cref="PbftRefusedException">
-    /// The silo does not record events, or the caller is not its operator.
-    /// </exception>
+    /// <exception cref="PbftRefusedException">The silo does not record events, or the caller is not its operator.</exception>
     /// <exception cref="PbftConnectionException">
     /// The silo cannot be reached within 10 s, or its response is not the expected JSON document.
     /// </exception>

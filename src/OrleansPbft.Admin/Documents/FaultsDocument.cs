@@ -22,9 +22,7 @@ public sealed record FaultsDocument(
     /// <param name="endpoint">The silo's address, such as http://127.0.0.1:5080.</param>
     /// <param name="cancellationToken">Cancels the request.</param>
     /// <returns>The injected fault of each replica, and the available faults.</returns>
-    /// <exception cref="PbftRefusedException">
-    /// Fault injection is disabled, or the caller is not the silo's operator.
-    /// </exception>
+    /// <exception cref="PbftRefusedException">Fault injection is disabled, or the caller is not the silo's operator.</exception>
     /// <exception cref="PbftConnectionException">
     /// The silo cannot be reached within 10 s, or its response is not the expected JSON document.
     /// </exception>

@@ -27,9 +27,7 @@ internal sealed record MessageLogDocument(int Replica, long View, long StableChe
 /// <param name="Prepares">
 /// The replicas that have sent a PREPARE for the batch, or for any batch while the slot is waiting.
 /// </param>
-/// <param name="Commits">
-/// The replicas that have sent a COMMIT for the batch, or for any batch while the slot is waiting.
-/// </param>
+/// <param name="Commits">The replicas that have sent a COMMIT for the batch, or for any batch while the slot is waiting.</param>
 /// <param name="Dissenters">The replicas that have voted for a different batch.</param>
 /// <param name="View">The last view in which the replica has accepted a proposal of the batch; null if it never has.</param>
 /// <param name="Digest">The digest of the batch, in hexadecimal digits; null while the slot is waiting.</param>

@@ -91,9 +91,7 @@ public sealed record TraceDocument(
     /// <param name="id">The trace's id, or <see cref="Last"/>.</param>
     /// <param name="cancellationToken">Cancels the request.</param>
     /// <returns>The trace with its messages, phases and events.</returns>
-    /// <exception cref="PbftRefusedException">
-    /// The silo has no such trace, or the caller is not its operator.
-    /// </exception>
+    /// <exception cref="PbftRefusedException">The silo has no such trace, or the caller is not its operator.</exception>
     /// <exception cref="PbftConnectionException">
     /// The silo cannot be reached within 10 s, or its response is not the expected JSON document.
     /// </exception>

@@ -20,9 +20,7 @@ public sealed record TraceListDocument(int[] Hosted, TraceSummaryDocument[] Item
     /// <param name="limit">The maximum number of traces.</param>
     /// <param name="cancellationToken">Cancels the request.</param>
     /// <returns>The summaries of the traces, newest first.</returns>
-    /// <exception cref="PbftRefusedException">
-    /// The silo does not record traces, or the caller is not its operator.
-    /// </exception>
+    /// <exception cref="PbftRefusedException">The silo does not record traces, or the caller is not its operator.</exception>
     /// <exception cref="PbftConnectionException">
     /// The silo cannot be reached within 10 s, or its response is not the expected JSON document.
     /// </exception>

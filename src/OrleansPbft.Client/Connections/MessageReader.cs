@@ -28,9 +28,7 @@ internal sealed class MessageReader(int maxMessageBytes, Action<int>? onGrown = 
 
     /// <summary>Reads the next message.</summary>
     /// <exception cref="WebSocketException">The connection is lost.</exception>
-    /// <exception cref="OperationCanceledException">
-    /// The token was cancelled. The socket cannot be used any more.
-    /// </exception>
+    /// <exception cref="OperationCanceledException">The token was cancelled. The socket cannot be used any more.</exception>
     public async ValueTask<MessageReadResult> ReadAsync(WebSocket socket, CancellationToken cancellationToken)
     {
         _length = 0;
@@ -61,9 +59,7 @@ internal sealed class MessageReader(int maxMessageBytes, Action<int>? onGrown = 
     /// <paramref name="maxBytes"/> bytes, because a peer that keeps sending does not intend to close.
     /// </summary>
     /// <exception cref="WebSocketException">The connection is lost.</exception>
-    /// <exception cref="OperationCanceledException">
-    /// The token was cancelled. The socket cannot be used any more.
-    /// </exception>
+    /// <exception cref="OperationCanceledException">The token was cancelled. The socket cannot be used any more.</exception>
     public async ValueTask<bool> TryDrainAsync(WebSocket socket, long maxBytes, CancellationToken cancellationToken)
     {
         var bytes = 0L;

@@ -2,9 +2,7 @@ namespace OrleansPbft.Client;
 
 /// <summary>Describes the interface of a replicated grain to callers that do not have its assembly.</summary>
 /// <param name="KeyType">String, Int64 or Guid, followed by <c>+String</c> for a compound key.</param>
-/// <param name="Types">
-/// The types of the grain's states, and the members of all records and enums that the grain uses.
-/// </param>
+/// <param name="Types">The types of the grain's states, and the members of all records and enums that the grain uses.</param>
 internal sealed record GrainContract(
     string Name,
     string KeyType,

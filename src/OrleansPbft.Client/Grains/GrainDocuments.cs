@@ -89,9 +89,7 @@ public sealed record UserGrant
 
 /// <summary>The user on whose behalf a client claims to call.</summary>
 /// <param name="Name">The user's name with its domain, such as <c>ada@bank-a</c>.</param>
-/// <param name="Roles">
-/// The claimed roles. Roles that are not in the client's <see cref="UserGrant"/> are ignored.
-/// </param>
+/// <param name="Roles">The claimed roles. Roles that are not in the client's <see cref="UserGrant"/> are ignored.</param>
 internal sealed record GrainUser(string Name, string[] Roles)
 {
     /// <summary>Puts a login into a domain. Its own @ is escaped, so that it cannot name another domain.</summary>

@@ -36,9 +36,7 @@ public sealed record LedgerEntry
     internal static string Format(DateTimeOffset time) =>
         time.ToString("yyyy-MM-dd HH:mm:ss.ffffff 'UTC'", CultureInfo.InvariantCulture);
 
-    /// <exception cref="InvalidDataException">
-    /// The body does not match the digest in the entry's Merkle leaf.
-    /// </exception>
+    /// <exception cref="InvalidDataException">The body does not match the digest in the entry's Merkle leaf.</exception>
     internal static LedgerEntry Of(long index, LedgerLeaf leaf, ReadOnlyMemory<byte> body) =>
         AsRecorded(index, leaf, body).WithSignedCall();
 

@@ -9,9 +9,7 @@ namespace OrleansPbft.Client;
 /// <see cref="SocketPoller"/> defers that until just before its next wait, so that one message carries all envelopes
 /// from one pass of its event loop. Large messages are encrypted and sent on the thread pool.
 /// </remarks>
-/// <param name="messageBytes">
-/// The size up to which a message is filled. A larger frame gets a message of its own.
-/// </param>
+/// <param name="messageBytes">The size up to which a message is filled. A larger frame gets a message of its own.</param>
 /// <param name="isMoreLikely">
 /// Predicts whether more envelopes are about to be queued, in which case a small message is delayed briefly. Null
 /// disables the delay.

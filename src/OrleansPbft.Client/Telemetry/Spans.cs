@@ -10,9 +10,7 @@ internal static class Spans
     /// Begins a span under an explicit parent, without changing <see cref="Activity.Current"/>. Returns null if no
     /// listener wants the span.
     /// </summary>
-    /// <param name="parent">
-    /// The parent span, or a context with only a trace id. The default value begins a new trace.
-    /// </param>
+    /// <param name="parent">The parent span, or a context with only a trace id. The default value begins a new trace.</param>
     public static Activity? Begin(
         ActivitySource source,
         string name,

@@ -58,9 +58,7 @@ internal sealed class CommittedReplay
     public List<StateSnapshot> Snapshots { get; } = [];
 
     /// <summary>Takes the next journal record, and executes every batch that is now known to be committed and next in order.</summary>
-    /// <exception cref="ArgumentException">
-    /// The state at a stable checkpoint does not have the certified digest.
-    /// </exception>
+    /// <exception cref="ArgumentException">The state at a stable checkpoint does not have the certified digest.</exception>
     public void Add(in JournalRecord record)
     {
         if (

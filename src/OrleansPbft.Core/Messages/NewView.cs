@@ -5,9 +5,7 @@ namespace OrleansPbft.Core;
 /// and the decision that follows from them: the checkpoint at which the view starts, and the batches that it proposes
 /// again.
 /// </summary>
-/// <param name="ViewChanges">
-/// At least a quorum of VIEW-CHANGEs for this view, in ascending order of their senders.
-/// </param>
+/// <param name="ViewChanges">At least a quorum of VIEW-CHANGEs for this view, in ascending order of their senders.</param>
 /// <param name="Decision">
 /// The decision that the sender claims. Every receiver recomputes it from the VIEW-CHANGEs, and requires the same
 /// result.

@@ -4,9 +4,7 @@ namespace OrleansPbft.Core;
 /// A READ-REPLY message: one replica's answer to a READ. <see cref="QuorumRead"/> explains when a client accepts the
 /// answers.
 /// </summary>
-/// <param name="View">
-/// The sender's last active view. A client believes a view once f + 1 replicas have reached it.
-/// </param>
+/// <param name="View">The sender's last active view. A client believes a view once f + 1 replicas have reached it.</param>
 /// <param name="Executed">The results come from the state right after the batch with this sequence number.</param>
 /// <param name="Prepared">
 /// The highest sequence number that the sender had prepared, in any view, when the read arrived. It is below

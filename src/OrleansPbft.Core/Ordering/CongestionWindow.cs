@@ -75,9 +75,7 @@ internal sealed class CongestionWindow(ProtocolOptions options)
     }
 
     /// <summary>The measurements that are taken when a batch is proposed.</summary>
-    /// <param name="BytesInFlight">
-    /// The bytes of this batch and of the earlier batches that were still in flight.
-    /// </param>
+    /// <param name="BytesInFlight">The bytes of this batch and of the earlier batches that were still in flight.</param>
     /// <param name="ProposingTime">The interval in which all those batches were proposed.</param>
     /// <param name="Since">When the last batch before those batches was executed.</param>
     public readonly record struct Mark(

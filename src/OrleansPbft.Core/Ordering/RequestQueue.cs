@@ -86,9 +86,7 @@ internal sealed class RequestQueue
     }
 
     /// <summary>Finds each client's share, and which requests are ready within it.</summary>
-    /// <param name="areShared">
-    /// True if the shares apply. Otherwise a client may have any number of requests in flight.
-    /// </param>
+    /// <param name="areShared">True if the shares apply. Otherwise a client may have any number of requests in flight.</param>
     public void ComputeShares(Instant now, bool areShared)
     {
         RemoveIdleQueues(now);

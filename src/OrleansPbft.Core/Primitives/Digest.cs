@@ -40,9 +40,7 @@ internal readonly record struct Digest : IComparable<Digest>
     }
 
     /// <summary>Writes the 32 bytes.</summary>
-    /// <exception cref="ArgumentOutOfRangeException">
-    /// <paramref name="destination"/> is shorter than 32 bytes.
-    /// </exception>
+    /// <exception cref="ArgumentOutOfRangeException"><paramref name="destination"/> is shorter than 32 bytes.</exception>
     internal void CopyTo(Span<byte> destination)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(destination.Length, Bytes);

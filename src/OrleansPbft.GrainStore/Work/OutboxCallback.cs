@@ -4,9 +4,7 @@ namespace OrleansPbft.GrainStore;
 /// The result of a request of the outbox, on its way back to the grain. The callback is retried
 /// until it succeeds.
 /// </summary>
-/// <param name="Answers">
-/// The equal answers that decided the request; empty if it expired or the members disagreed.
-/// </param>
+/// <param name="Answers">The equal answers that decided the request; empty if it expired or the members disagreed.</param>
 internal sealed record OutboxCallback(
     string Grain,
     string Key,

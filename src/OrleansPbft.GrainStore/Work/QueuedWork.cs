@@ -2,9 +2,7 @@ namespace OrleansPbft.GrainStore;
 
 /// <summary>Work that runs once.</summary>
 /// <param name="Position">Orders the work items that are due at the same time.</param>
-/// <param name="Sender">
-/// The path of the grain that has caused the work; null for an <see cref="OutboxCallback"/>.
-/// </param>
+/// <param name="Sender">The path of the grain that has caused the work; null for an <see cref="OutboxCallback"/>.</param>
 internal closed record QueuedWork(
     string Grain,
     string Key,

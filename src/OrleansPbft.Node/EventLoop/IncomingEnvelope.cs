@@ -26,7 +26,5 @@ internal readonly record struct IncomingEnvelope(
 /// <summary>The input of one step of a replica: an authenticated message, or a notification from the replica's host.</summary>
 /// <param name="Trace">The trace context that came with the message.</param>
 /// <param name="At">When the message was verified, which is also the time of the step.</param>
-/// <param name="Origin">
-/// The message's <see cref="IncomingEnvelope.Origin"/>; 0 for a notification from the host.
-/// </param>
+/// <param name="Origin">The message's <see cref="IncomingEnvelope.Origin"/>; 0 for a notification from the host.</param>
 internal readonly record struct Arrival(Input Input, ActivityContext Trace, Instant At, int Origin = 0);

@@ -23,9 +23,7 @@ public static class GrainMeter
     /// <summary>Charges one step at the start of a method, and adds the method to the call's depth.</summary>
     /// <param name="levels">How many exceptions the method's handlers can hold at once, and at least 1.</param>
     /// <returns>The depth before the method, for <see cref="Leave"/>; 0 outside of a call.</returns>
-    /// <exception cref="OperationRejectedException">
-    /// The call exceeds its steps, its depth or its stack.
-    /// </exception>
+    /// <exception cref="OperationRejectedException">The call exceeds its steps, its depth or its stack.</exception>
     public static int Enter(int levels)
     {
         if (CallBudget.Current is not { } budget)
@@ -84,9 +82,7 @@ public static class GrainMeter
 
     /// <summary>Checks a <see langword="stackalloc"/> in a loop as <see cref="Stack"/> does, and also charges for each byte.</summary>
     /// <returns><paramref name="bytes"/>, unchanged.</returns>
-    /// <exception cref="OperationRejectedException">
-    /// The size exceeds 1,024 bytes, or the call exceeds its steps.
-    /// </exception>
+    /// <exception cref="OperationRejectedException">The size exceeds 1,024 bytes, or the call exceeds its steps.</exception>
     public static nuint StackInLoop(nuint bytes)
     {
         CallBudget.Current?.Charge(

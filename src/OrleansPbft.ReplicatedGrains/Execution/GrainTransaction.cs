@@ -138,9 +138,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IValueContext, IDispo
         : InvocationKind.Ordered;
 
     /// <summary>The grain whose code runs.</summary>
-    /// <exception cref="OperationRejectedException">
-    /// No grain is running, or the grain is still in its constructor.
-    /// </exception>
+    /// <exception cref="OperationRejectedException">No grain is running, or the grain is still in its constructor.</exception>
     public static GrainActivation Running =>
         Current?._calls.Activation
         ?? throw new OperationRejectedException(
@@ -239,9 +237,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IValueContext, IDispo
     }
 
     /// <summary>Runs the top-level call of the transaction, and returns its result as JSON.</summary>
-    /// <exception cref="Exception">
-    /// The call failed and was rolled back. The message is equal at all replicas.
-    /// </exception>
+    /// <exception cref="Exception">The call failed and was rolled back. The message is equal at all replicas.</exception>
     public ReadOnlyMemory<byte> Run(GrainCall call)
     {
         var (grain, path) = Classes.Resolve(new(call.Grain, call.Key));

@@ -117,9 +117,7 @@ public interface IReplicatedSet<T> : ISet<T>
 public interface IReplicatedQueue<T> : IReadOnlyCollection<T>
 {
     /// <summary>Adds an element at the end.</summary>
-    /// <exception cref="OperationRejectedException">
-    /// The call is read-only, or the element cannot be serialized.
-    /// </exception>
+    /// <exception cref="OperationRejectedException">The call is read-only, or the element cannot be serialized.</exception>
     void Enqueue(T item);
 
     /// <summary>Removes the oldest element.</summary>

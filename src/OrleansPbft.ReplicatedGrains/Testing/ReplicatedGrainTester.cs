@@ -240,9 +240,7 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     /// <param name="handler">Takes a request, and the domain or else the member that it was sent to. May throw <see cref="OutboxRefusedException"/>.</param>
     /// <param name="members">The names of the members or domains that answer. An empty list means all members.</param>
     /// <returns>How often the handler was called.</returns>
-    /// <exception cref="PbftOperationException">
-    /// An answer was refused, or a callback or other due work failed.
-    /// </exception>
+    /// <exception cref="PbftOperationException">An answer was refused, or a callback or other due work failed.</exception>
     /// <exception cref="ArgumentNullException">An argument is null.</exception>
     /// <example>
     /// <code>

@@ -26,9 +26,7 @@ internal sealed class ClientSigner(
 
     /// <summary>Authenticates a request of one or more operations.</summary>
     /// <param name="number">The request's number, 1 or more, in its session.</param>
-    /// <param name="operations">
-    /// From 1 to <see cref="WireLimits.MaxOperationsPerRequest"/> operations. They are copied.
-    /// </param>
+    /// <param name="operations">From 1 to <see cref="WireLimits.MaxOperationsPerRequest"/> operations. They are copied.</param>
     /// <exception cref="ArgumentException">
     /// A number is out of range, there are no or too many operations, or they are too long together.
     /// </exception>
@@ -70,9 +68,7 @@ internal sealed class ClientSigner(
 
     /// <summary>Authenticates a read, or without operations its probe.</summary>
     /// <param name="number">1 or more. The client must not use it for another read.</param>
-    /// <param name="operations">
-    /// Up to <see cref="WireLimits.MaxOperationsPerRequest"/> operations. They are copied.
-    /// </param>
+    /// <param name="operations">Up to <see cref="WireLimits.MaxOperationsPerRequest"/> operations. They are copied.</param>
     /// <exception cref="ArgumentException">
     /// The number is below 1, there are too many operations, or they are too long together.
     /// </exception>

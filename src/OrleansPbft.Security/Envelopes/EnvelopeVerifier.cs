@@ -12,9 +12,7 @@ namespace OrleansPbft.Security;
 /// <param name="options">The options from which the size limits are taken.</param>
 /// <param name="signatures">Shared by all verifiers of a process.</param>
 /// <param name="access">The clients that are allowed; by default all.</param>
-/// <param name="sessions">
-/// The session keys of the replica or client that verifies. Without them no MAC can be checked.
-/// </param>
+/// <param name="sessions">The session keys of the replica or client that verifies. Without them no MAC can be checked.</param>
 internal sealed class EnvelopeVerifier(
     Membership membership,
     ProtocolOptions options,

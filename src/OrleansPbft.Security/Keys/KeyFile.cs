@@ -16,9 +16,7 @@ public static class KeyFile
     /// <summary>Writes a key pair to a new file with mode 0600, and flushes the file's contents to the disk.</summary>
     /// <param name="path">The file to create. Its directory must exist.</param>
     /// <param name="keyPair">The key pair, whose private key is written without encryption.</param>
-    /// <exception cref="IOException">
-    /// The file cannot be written, or it exists already. A key is never overwritten.
-    /// </exception>
+    /// <exception cref="IOException">The file cannot be written, or it exists already. A key is never overwritten.</exception>
     /// <exception cref="UnauthorizedAccessException">This user may not create the file.</exception>
     /// <exception cref="ArgumentException"><paramref name="path"/> is null or empty.</exception>
     public static void Save(string path, KeyPair keyPair) => Save(path, keyPair, heading: "");

@@ -57,9 +57,7 @@ public sealed class KeyPair : IDisposable, ISigner
 
     /// <summary>Reads a P-256 key pair from unencrypted PEM, in the format PKCS #8 or SEC 1.</summary>
     /// <returns>The key pair. The caller must dispose it.</returns>
-    /// <exception cref="CryptographicException">
-    /// The text does not contain exactly one unencrypted P-256 private key.
-    /// </exception>
+    /// <exception cref="CryptographicException">The text does not contain exactly one unencrypted P-256 private key.</exception>
     public static KeyPair FromPem(ReadOnlySpan<char> pem) => FromPem(pem, passphrase: null);
 
     /// <summary>Reads a P-256 key pair from PEM, which must be encrypted PKCS #8 if there is a passphrase.</summary>

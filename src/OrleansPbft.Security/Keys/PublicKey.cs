@@ -71,9 +71,7 @@ internal readonly record struct PublicKey
     }
 
     /// <summary>Writes the 64 bytes.</summary>
-    /// <exception cref="ArgumentOutOfRangeException">
-    /// <paramref name="destination"/> is shorter than 64 bytes.
-    /// </exception>
+    /// <exception cref="ArgumentOutOfRangeException"><paramref name="destination"/> is shorter than 64 bytes.</exception>
     internal void CopyTo(Span<byte> destination) => _coordinates.CopyTo(destination);
 
     internal byte[] ToArray()

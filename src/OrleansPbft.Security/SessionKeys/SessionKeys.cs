@@ -70,12 +70,8 @@ internal sealed class SessionKeys : IDisposable
     private long Now => _time.GetTimestamp();
 
     /// <summary>Creates the session keys of a replica.</summary>
-    /// <param name="keyPair">
-    /// The replica's own keys, which sign the announcements. They are not disposed with this.
-    /// </param>
-    /// <param name="time">
-    /// The clocks. Lifetimes use the monotonic clock. Generations are taken from the wall clock.
-    /// </param>
+    /// <param name="keyPair">The replica's own keys, which sign the announcements. They are not disposed with this.</param>
+    /// <param name="time">The clocks. Lifetimes use the monotonic clock. Generations are taken from the wall clock.</param>
     public static SessionKeys OfReplica(
         ClusterId cluster,
         int replicas,

@@ -13,9 +13,7 @@ internal interface IClientGrain : IGrainWithStringKey
 {
     /// <summary>Submits operations to be ordered and executed consecutively, with no other operation in between.</summary>
     /// <returns>The results on which f + 1 replicas agree.</returns>
-    /// <exception cref="PbftException">
-    /// No agreed result was obtained. The exception's subclass gives the reason.
-    /// </exception>
+    /// <exception cref="PbftException">No agreed result was obtained. The exception's subclass gives the reason.</exception>
     /// <exception cref="ArgumentException">There are no operations, too many, or they are too long.</exception>
     [Alias("Submit")]
     Task<InProcess<BundleAnswer>> Submit(InProcess<ClientCall> call);

@@ -55,9 +55,7 @@ public static class PbftEndpoints
     }
 
     /// <summary>Configures a web server that is dedicated to this library's endpoints.</summary>
-    /// <param name="federation">
-    /// The member's folder in a federation, whose peers connect to this server; otherwise null.
-    /// </param>
+    /// <param name="federation">The member's folder in a federation, whose peers connect to this server; otherwise null.</param>
     internal static void AddEndpoints(
         this WebApplicationBuilder builder,
         EndpointSettings settings,

@@ -13,9 +13,7 @@ public static class PbftHost
     /// code. Other exceptions propagate to the caller.
     /// </remarks>
     /// <param name="args">The command-line arguments. <c>--help</c> prints the most important settings.</param>
-    /// <param name="configure">
-    /// Configures the silo further, for example to register the services that grains inject.
-    /// </param>
+    /// <param name="configure">Configures the silo further, for example to register the services that grains inject.</param>
     /// <param name="localDefaults">
     /// Sets the defaults of a local cluster, which appsettings.json, the environment and the command line override. It
     /// is not called with <c>--config</c>, because the members have agreed on their options in the cluster file.

@@ -100,9 +100,7 @@ internal sealed record EntryListItem(string Key, string? Value, ReadOnlyMemory<b
 
 /// <summary>A page of entries.</summary>
 /// <param name="Items">The entries, in the order of their keys' bytes.</param>
-/// <param name="Next">
-/// The value of the query parameter <c>after</c> for the next page; null if this is the last page.
-/// </param>
+/// <param name="Next">The value of the query parameter <c>after</c> for the next page; null if this is the last page.</param>
 internal sealed record EntryList(
     EntryListItem[] Items,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Next

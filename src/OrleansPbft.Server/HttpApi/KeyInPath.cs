@@ -11,9 +11,7 @@ internal static class KeyInPath
     public const string SlashRule = "Write a slash in a key as %2F.";
 
     /// <summary>Reads the key.</summary>
-    /// <param name="routed">
-    /// The key as the framework decoded it, for servers that do not keep the original path.
-    /// </param>
+    /// <param name="routed">The key as the framework decoded it, for servers that do not keep the original path.</param>
     /// <exception cref="BadHttpRequestException">The key is not percent-encoded UTF-8.</exception>
     public static string Read(HttpContext context, string routed)
     {

@@ -9,9 +9,7 @@ namespace OrleansPbft.Server;
 /// is full, the oldest messages are dropped. The protocol retransmits any message that is still needed.
 /// </remarks>
 /// <param name="call">Calls the grain. Returns false if the receiver asks for a pause.</param>
-/// <param name="onReached">
-/// Receives the failure when the grain becomes unreachable, and null when it is reached again.
-/// </param>
+/// <param name="onReached">Receives the failure when the grain becomes unreachable, and null when it is reached again.</param>
 internal sealed class BatchingSender<T>(
     Func<ImmutableArray<T>, Task<bool>> call,
     Func<T, int> bytesOf,

@@ -23,9 +23,7 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
     public IEnumerable<string> Names => _all.Select(static service => service.Name).Distinct(StringComparer.Ordinal);
 
     /// <summary>Makes all services of one replica.</summary>
-    /// <param name="cluster">
-    /// The cluster's configuration, which names the services. The names were validated earlier.
-    /// </param>
+    /// <param name="cluster">The cluster's configuration, which names the services. The names were validated earlier.</param>
     public IReplicatedService[] Create(EpochContext cluster)
     {
         var clients = cluster.Configuration?.Access == AccessMode.Listed ? cluster.CreateRegister() : null;

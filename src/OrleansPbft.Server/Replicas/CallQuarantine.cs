@@ -40,9 +40,7 @@ internal sealed class CallQuarantine(TimeProvider time, ILogger<CallQuarantine> 
     /// Keeps the incidents in a directory from now on, and adds the jobs during which the last process has ended. Only
     /// the first call has an effect.
     /// </summary>
-    /// <param name="identifyProgram">
-    /// Identifies the application's code. The incidents of other code are dropped.
-    /// </param>
+    /// <param name="identifyProgram">Identifies the application's code. The incidents of other code are dropped.</param>
     public void Open(string directory, Func<string> identifyProgram)
     {
         lock (_gate)

@@ -121,9 +121,7 @@ internal sealed class ClusterFile
             .OfType<string>();
 
     /// <summary>Returns whichever of the two files has more epochs.</summary>
-    /// <exception cref="InvalidDataException">
-    /// The files belong to different clusters, or disagree about an epoch.
-    /// </exception>
+    /// <exception cref="InvalidDataException">The files belong to different clusters, or disagree about an epoch.</exception>
     public ClusterFile Newest(ClusterFile other)
     {
         RequireSameHistory($"{other.Id}", other.Certificates);

@@ -32,9 +32,7 @@ internal sealed record RequestCheckpoint(string Member) : ReadMember(Member);
 /// For each new key of a member, the key's signature of <see cref="SigningInput.Possession"/>, which proves that
 /// its member holds the private key. The dictionary's keys are the fingerprints.
 /// </param>
-/// <param name="Signature">
-/// The signature of <see cref="SigningInput.Proposal"/> by the proposing member's administrator.
-/// </param>
+/// <param name="Signature">The signature of <see cref="SigningInput.Proposal"/> by the proposing member's administrator.</param>
 /// <param name="ClientProofs">The proof of each <see cref="ClientClaim"/> that the changes add.</param>
 internal sealed record Propose(
     string Member,

@@ -50,9 +50,7 @@ internal sealed record CertifiedState(long Sequence, byte[] Header, Dictionary<s
             : throw new InvalidDataException("The header of the state is malformed.");
 
     /// <summary>Checks that a quorum of an epoch's members has signed this state.</summary>
-    /// <exception cref="InvalidDataException">
-    /// A signature is invalid, or the signers are fewer than a quorum.
-    /// </exception>
+    /// <exception cref="InvalidDataException">A signature is invalid, or the signers are fewer than a quorum.</exception>
     public void Verify(ClusterConfiguration configuration) =>
         Verify(configuration.Membership, NamesOf(configuration), Read().Id);
 
@@ -126,9 +124,7 @@ internal sealed record EpochCertificate(ConfigurationChanges Changes, CertifiedS
     }
 
     /// <summary>Verifies the certificate, and returns the next epoch's configuration.</summary>
-    /// <exception cref="InvalidDataException">
-    /// The certificate does not end the epoch of <paramref name="current"/>.
-    /// </exception>
+    /// <exception cref="InvalidDataException">The certificate does not end the epoch of <paramref name="current"/>.</exception>
     public ClusterConfiguration Verify(ClusterConfiguration current)
     {
         // A quorum includes a correct replica, which signs only a state that it has reached by execution. So the next

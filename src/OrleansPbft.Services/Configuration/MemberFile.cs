@@ -7,9 +7,7 @@ namespace OrleansPbft.Services;
 /// explains the identity key and the voting key. All keys have 128 hexadecimal digits.
 /// </param>
 /// <param name="ClientKey">The key with which the member's silo calls the cluster as a client.</param>
-/// <param name="Proofs">
-/// Each key's signature of <see cref="SigningInput.Possession"/>, by the key's fingerprint.
-/// </param>
+/// <param name="Proofs">Each key's signature of <see cref="SigningInput.Possession"/>, by the key's fingerprint.</param>
 internal sealed record MemberFile(
     string Name,
     string Address,

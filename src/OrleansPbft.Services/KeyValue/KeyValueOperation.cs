@@ -88,13 +88,9 @@ public static class KeyValueOperation
     /// <summary>Encodes an operation that reads one page of entries, sorted by the UTF-8 bytes of their keys.</summary>
     /// <param name="prefix">The prefix that the keys must have. An empty prefix matches all keys.</param>
     /// <param name="after">The key after which the page starts, or null for the first page.</param>
-    /// <param name="limit">
-    /// The maximum number of entries, 1 to 1,000.
-    /// </param>
+    /// <param name="limit">The maximum number of entries, 1 to 1,000.</param>
     /// <returns>The operation, whose outcome is <see cref="KeyValueStatus.Range"/>.</returns>
-    /// <exception cref="ArgumentException">
-    /// The prefix is null, or either string has more than 65,535 bytes in UTF-8.
-    /// </exception>
+    /// <exception cref="ArgumentException">The prefix is null, or either string has more than 65,535 bytes in UTF-8.</exception>
     public static byte[] Range(string prefix, string? after = null, int limit = 100)
     {
         var afterBytes = Encoding.UTF8.GetBytes(after ?? "");

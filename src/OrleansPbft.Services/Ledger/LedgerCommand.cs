@@ -82,9 +82,7 @@ internal sealed record SignCheckpoint(long Index) : LedgerCommand;
 internal sealed record LedgerRange(long First, long Count);
 
 /// <param name="Indexes">The entries that were found, the newest first.</param>
-/// <param name="Next">
-/// The value of <see cref="ReadHistory.Before"/> for the next page, or null after the last page.
-/// </param>
+/// <param name="Next">The value of <see cref="ReadHistory.Before"/> for the next page, or null after the last page.</param>
 internal sealed record HistoryPage(long[] Indexes, long? Next);
 
 /// <summary>An entry as a reader may see it: leaf ‖ length of the body (i64) ‖ a part of the body.</summary>

@@ -180,9 +180,7 @@ internal sealed class LedgerService(
     }
 
     /// <summary>Runs a read for this replica's operator, to whom no access rule applies. Call this only between requests.</summary>
-    /// <exception cref="OperationRejectedException">
-    /// The command is invalid, or asks for data that is not retained.
-    /// </exception>
+    /// <exception cref="OperationRejectedException">The command is invalid, or asks for data that is not retained.</exception>
     public byte[] Inspect(ReadOnlySpan<byte> operation)
     {
         using var culture = CommonCulture.Enter();

@@ -99,9 +99,7 @@ internal sealed class BackupFile : IDisposable
     /// <param name="isCertified">
     /// False to accept the output of an offline disaster recovery, which nobody has signed yet.
     /// </param>
-    /// <exception cref="InvalidDataException">
-    /// The backup is damaged or forged, or has an unsupported version.
-    /// </exception>
+    /// <exception cref="InvalidDataException">The backup is damaged or forged, or has an unsupported version.</exception>
     public static BackupFile Open(string path, bool isCertified = true) => Open(File.OpenRead(path), isCertified);
 
     /// <inheritdoc cref="Open(string, bool)"/>

@@ -51,9 +51,7 @@ internal sealed class JournaledEffects(IReplicaJournal journal)
     /// Makes everything appended durable. After a <see cref="JournalOutOfSpaceException"/> it can be called
     /// again.
     /// </summary>
-    /// <exception cref="JournalException">
-    /// The records are not durable, so no buffered effect may be performed.
-    /// </exception>
+    /// <exception cref="JournalException">The records are not durable, so no buffered effect may be performed.</exception>
     public void Flush()
     {
         journal.Flush();

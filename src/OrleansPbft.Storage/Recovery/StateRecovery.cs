@@ -95,9 +95,7 @@ internal sealed class StateRecovery
     }
 
     /// <summary>Restores the newest certified state, and replays the journals' later batches.</summary>
-    /// <param name="createServices">
-    /// Makes all services of an epoch. It is called only if there is something to execute.
-    /// </param>
+    /// <param name="createServices">Makes all services of an epoch. It is called only if there is something to execute.</param>
     /// <exception cref="InvalidDataException">The sources contradict each other, or lack a state or a skipped batch.</exception>
     public StateSnapshot Run(Func<ClusterConfiguration, IReplicatedService[]> createServices)
     {

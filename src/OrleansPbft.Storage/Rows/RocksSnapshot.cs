@@ -22,9 +22,7 @@ internal sealed unsafe class RocksSnapshot : IEngineSnapshot
     private readonly Action _onDisposed;
     private bool _isDisposed;
 
-    /// <param name="onFailed">
-    /// Called when a read fails, with the exception from <see cref="RocksDatabase.ExceptionOf"/>.
-    /// </param>
+    /// <param name="onFailed">Called when a read fails, with the exception from <see cref="RocksDatabase.ExceptionOf"/>.</param>
     public RocksSnapshot(nint db, TombstoneIndex tombstones, Action<Exception> onFailed, Action onDisposed)
     {
         _db = db;

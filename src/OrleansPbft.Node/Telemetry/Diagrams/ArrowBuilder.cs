@@ -34,12 +34,8 @@ internal sealed class ArrowBuilder(DiagramScope scope)
     /// <param name="sender">The sender's record of such messages; null if this process does not have it.</param>
     /// <param name="receiver">The receiver's record of such messages; null if this process does not have it.</param>
     /// <param name="view">The view that the message must be for.</param>
-    /// <param name="dueAt">
-    /// When a correct sender would have sent the message; 0 if the message was not required.
-    /// </param>
-    /// <param name="findLie">
-    /// Describes what is false in a received message, or returns null if the message is correct.
-    /// </param>
+    /// <param name="dueAt">When a correct sender would have sent the message; 0 if the message was not required.</param>
+    /// <param name="findLie">Describes what is false in a received message, or returns null if the message is correct.</param>
     /// <param name="lieMark">The mark of a message that <paramref name="findLie"/> describes.</param>
     public void AddBetween(
         string kind,

@@ -36,9 +36,7 @@ public sealed class GrainOutbox
     /// Receives the outcome. It is stored by name, so it must be an instance method of the grain that is not a lambda,
     /// generic or overloaded. A callback that throws is retried with a backoff from 1 s to 1 h.
     /// </param>
-    /// <param name="timeout">
-    /// The positive time after which the request expires, up to ten years; null for no deadline.
-    /// </param>
+    /// <param name="timeout">The positive time after which the request expires, up to ten years; null for no deadline.</param>
     /// <returns>The id of the request, which stays the same when the member tries again.</returns>
     /// <exception cref="OperationRejectedException">
     /// An argument is invalid, 10,000 requests of this class already wait for the member, or the call is read-only.
@@ -95,9 +93,7 @@ public sealed class GrainOutbox
     ) => Add([MemberOf(domain)], needed: 1, request, callback, timeout, domain);
 
     /// <summary>Sends a request to all members, and accepts the first answer that f + 1 of them give.</summary>
-    /// <param name="request">
-    /// The request, of up to 16 KiB. Every member handles it, so it should have no side effects.
-    /// </param>
+    /// <param name="request">The request, of up to 16 KiB. Every member handles it, so it should have no side effects.</param>
     /// <param name="callback">
     /// Receives the outcome. It is stored by name, so it must be an instance method of the grain that is not a lambda,
     /// generic or overloaded. A callback that throws is retried with a backoff from 1 s to 1 h.

@@ -5,9 +5,7 @@ namespace OrleansPbft.Server;
 /// <param name="IsOpen">True if there is a connection, whoever dialed it, and both sides are in the same epoch.</param>
 /// <param name="QueuedBytes">How many bytes wait to be sent.</param>
 /// <param name="Dropped">How many messages were dropped because the queue was full.</param>
-/// <param name="Problem">
-/// Why the link is not open. Null while the link is open, and before the first attempt to connect.
-/// </param>
+/// <param name="Problem">Why the link is not open. Null while the link is open, and before the first attempt to connect.</param>
 /// <param name="Refusal">
 /// Why this silo has just refused the peer's connection, or a warning that two processes run as that peer; otherwise null.
 /// </param>

@@ -47,9 +47,7 @@ internal static class ReplicaLinkExtensions
     /// client certificate, and proves only that the caller holds the certificate's key. The endpoints for peers
     /// and clients then check whose key it is. Failed handshakes are logged at a limited rate.
     /// </summary>
-    /// <param name="certificate">
-    /// Gets this replica's current certificate with its private key. The host disposes it.
-    /// </param>
+    /// <param name="certificate">Gets this replica's current certificate with its private key. The host disposes it.</param>
     /// <param name="maxConnections">
     /// The maximum number of connections, not counting those of peers. Each peer has a few reserved connections.
     /// </param>

@@ -5,9 +5,7 @@ namespace OrleansPbft.Storage;
 /// a checkpoint, or a later state, so the records up to that checkpoint are obsolete.
 /// </summary>
 /// <remarks>Encoded: sequence number (i64) ‖ digest (32 bytes) ‖ oldest needed segment (i64).</remarks>
-/// <param name="OldestSegment">
-/// The number of the oldest segment that is still needed. Earlier segments may be deleted.
-/// </param>
+/// <param name="OldestSegment">The number of the oldest segment that is still needed. Earlier segments may be deleted.</param>
 internal readonly record struct SnapshotReference(SequenceNumber Sequence, Digest Digest, long OldestSegment = 0)
 {
     public const int Bytes = (2 * sizeof(long)) + OrleansPbft.Digest.Bytes;

@@ -23,9 +23,7 @@ internal static class DivergedCopy
     private const int BufferBytes = 1 << 20;
 
     /// <summary>Copies the journal, and makes the copy durable. Nothing may write to segments or delete files meanwhile.</summary>
-    /// <exception cref="StorageFullException">
-    /// The disk is full. The next call starts the copy from the beginning.
-    /// </exception>
+    /// <exception cref="StorageFullException">The disk is full. The next call starts the copy from the beginning.</exception>
     public static void Write(IJournalStorage journal, BufferedStateStorage state, long oldestSegment)
     {
         var copy = journal.Subdirectory(journal.Subdirectory(First).ReadText(Note) is null ? First : Last);

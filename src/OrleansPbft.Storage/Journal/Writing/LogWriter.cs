@@ -88,9 +88,7 @@ internal sealed class LogWriter : IDisposable
 
     /// <summary>Writes the unwritten records of <paramref name="buffer"/>, and flushes them.</summary>
     /// <returns>The newest Snapshot record in the buffer, or null if there is none.</returns>
-    /// <exception cref="StorageFullException">
-    /// The disk is full. The buffer keeps the unwritten records for a retry.
-    /// </exception>
+    /// <exception cref="StorageFullException">The disk is full. The buffer keeps the unwritten records for a retry.</exception>
     public SnapshotReference? Write(RecordBuffer buffer)
     {
         while (!buffer.IsDone)

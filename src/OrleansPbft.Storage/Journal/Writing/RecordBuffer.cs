@@ -34,9 +34,7 @@ internal sealed class RecordBuffer
     public Pending this[int index] => _records[index];
 
     /// <summary>Adds a record. Write its body to the span that is returned, then call <see cref="ComputeChecksum()"/>.</summary>
-    /// <exception cref="ArgumentException">
-    /// The record would make the buffer exceed the maximum size of an array.
-    /// </exception>
+    /// <exception cref="ArgumentException">The record would make the buffer exceed the maximum size of an array.</exception>
     public Span<byte> Add(byte kind, int bodyBytes, long sequence)
     {
         Invariant.RequireEqual(Written, 0, "no record is added to a buffer that is being written");

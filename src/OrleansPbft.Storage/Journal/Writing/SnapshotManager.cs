@@ -241,12 +241,8 @@ internal sealed class SnapshotManager(BufferedStateStorage storage, JournalOptio
     }
 
     /// <summary>A checkpoint that is scheduled to be saved.</summary>
-    /// <param name="IsFetched">
-    /// True if the state was fetched from peers. The replica waits until such a state is saved.
-    /// </param>
-    /// <param name="UsedBytes">
-    /// The position in the journal, in bytes, when the checkpoint's record was appended.
-    /// </param>
+    /// <param name="IsFetched">True if the state was fetched from peers. The replica waits until such a state is saved.</param>
+    /// <param name="UsedBytes">The position in the journal, in bytes, when the checkpoint's record was appended.</param>
     /// <param name="Writes">
     /// The value that <see cref="BufferedStateStorage.Released"/> must reach for a flush to include this state.
     /// </param>
