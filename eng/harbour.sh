@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # Builds and runs the application in tests/support/harbour, for eng/try-upgrade and eng/freeze-harbour. They source it,
-# and so does eng/freeze-depot, for its own application.
+# and so do eng/freeze-depot and eng/freeze-vault, for their own applications.
 #
 # A *build* is a folder of $work with the console, the application in each edition of its grains, and a link to the
 # `dotnet` that runs them. The functions below use the build that $build names, and the cluster that new_cluster has

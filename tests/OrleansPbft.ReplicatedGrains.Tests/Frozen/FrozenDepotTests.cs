@@ -15,7 +15,10 @@ public sealed class FrozenDepotTests
 
     private static readonly Dictionary<string, Lazy<FrozenReplay>> Replays = Repository
         .Depots.Union(Repository.DepotsUnderTest)
-        .ToDictionary(static release => release, static release => new Lazy<FrozenReplay>(() => Replay(release)));
+        .ToDictionary(
+            static release => release,
+            static release => new Lazy<FrozenReplay>(() => FrozenReplay.OfMember(Grains, release))
+        );
 
     public static TheoryData<string> Releases => [.. Repository.DepotsUnderTest];
 
@@ -154,19 +157,5 @@ public sealed class FrozenDepotTests
                 .EnumerateArray()
                 .Select(work => $"{work.GetProperty(field)}"),
         ];
-    }
-
-    private static FrozenReplay Replay(string release)
-    {
-        var copy = Directory.CreateTempSubdirectory("orleanspbft-frozen-");
-        try
-        {
-            FrozenFiles.Unpack(Path.Combine(release, "member.tar.gz"), copy.FullName);
-            return new(Grains, Path.Combine(copy.FullName, "journal"), Path.Combine(release, "backup.pbft"));
-        }
-        finally
-        {
-            copy.Delete(recursive: true);
-        }
     }
 }

@@ -45,24 +45,16 @@ public sealed class FrozenHarbourTests : IDisposable
                 .Union(Repository.HarboursUnderTest)
                 .Select(release => Replay(Grains, release, "member.tar.gz", "journal")),
             .. FrozenDepotTests.AllReplays,
+            .. FrozenVaultTests.AllReplays,
         ];
 
         var recorded = replays.SelectMany(static replay => replay.RowKeys).Select(GrainRows.KindOf);
 
-        // Only an import writes the silos' keys, and no recorded cluster began with one. No release has the others.
-        Assert.Equal(
-            [
-                MetadataJoin.BegunKey,
-                GrainRows.SealingKeys,
-                SiloKeys.RowKey,
-                OwnerIndex.Prefix,
-                .. FileStore.Rows.Select(static kind => kind.Prefix),
-            ],
-            GrainRows.All.Except(recorded).Select(static kind => kind!.Prefix)
-        );
+        // Only an import writes the silos' keys, and no recorded cluster began with one.
+        Assert.Equal([SiloKeys.RowKey], GrainRows.All.Except(recorded).Select(static kind => kind!.Prefix));
     }
 
-    /// <summary>The third set needs FormatVersion 2, which rc.4 lacks.</summary>
+    /// <summary>The third set needs FormatVersion 2, which rc.4 lacks. The fourth needs version 3, which 1.0.0 lacks too.</summary>
     [Fact]
     public void Each_release_has_all_sets()
     {
@@ -71,10 +63,17 @@ public sealed class FrozenHarbourTests : IDisposable
             Repository.FrozenUnderTest.Count(static release => Path.GetFileName(release) != "1.0.0-rc.4"),
             Repository.DepotsUnderTest.Count()
         );
+        Assert.Equal(
+            Repository.FrozenUnderTest.Count(static release =>
+                Path.GetFileName(release) is not ("1.0.0-rc.4" or "1.0.0")
+            ),
+            Repository.VaultsUnderTest.Count()
+        );
     }
 
     [Theory, MemberData(nameof(Releases))]
     [MemberData(nameof(FrozenDepotTests.Releases), MemberType = typeof(FrozenDepotTests))]
+    [MemberData(nameof(FrozenVaultTests.Releases), MemberType = typeof(FrozenVaultTests))]
     public void The_backup_is_valid(string release)
     {
         using var storage = new RecoveryStorage();

@@ -6,6 +6,7 @@ using OrleansPbft.Node;
 using OrleansPbft.Server;
 using OrleansPbft.Services;
 using OrleansPbft.Storage;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
@@ -33,6 +34,9 @@ internal sealed class FrozenReplay
     /// <summary>All rows of the grains in the last state.</summary>
     public string Export { get; }
 
+    /// <summary>The time of the last batch.</summary>
+    public DateTimeOffset Time { get; private set; }
+
     /// <summary>Each grain call of the journal, with the steps that it takes in this build.</summary>
     public List<(string Call, int Steps)> Steps { get; } = [];
 
@@ -41,6 +45,21 @@ internal sealed class FrozenReplay
 
     /// <summary>The keys of the last state's rows that are no records, and of all rows that a call has stored on the way.</summary>
     public HashSet<string> RowKeys { get; } = [];
+
+    /// <summary>Replays the member.tar.gz of a release's folder.</summary>
+    public static FrozenReplay OfMember(Type[] grains, string release)
+    {
+        var copy = Directory.CreateTempSubdirectory("orleanspbft-frozen-");
+        try
+        {
+            FrozenFiles.Unpack(Path.Combine(release, "member.tar.gz"), copy.FullName);
+            return new(grains, Path.Combine(copy.FullName, "journal"), Path.Combine(release, "backup.pbft"));
+        }
+        finally
+        {
+            copy.Delete(recursive: true);
+        }
+    }
 
     public static IReplicatedService[] CreateServices(Type[] grains, ClusterFile file)
     {
@@ -69,6 +88,8 @@ internal sealed class FrozenReplay
     /// </summary>
     private void TryAgain(ReplicatedState state, Batch batch)
     {
+        if (batch.Timestamp.ToDateTimeOffset() is var time && time > Time) // an empty batch may have no time
+            Time = time;
         if (batch.Outcome is not { } agreed)
             return;
         RowKeys.UnionWith(

@@ -27,6 +27,12 @@ internal static class Repository
     /// <inheritdoc cref="FrozenUnderTest"/>
     public static IEnumerable<string> DepotsUnderTest => Freezing is null ? Depots : [$"{Freezing}-depot"];
 
+    /// <summary>The fourth set of each release, which eng/freeze-vault records.</summary>
+    public static IEnumerable<string> Vaults => Directory.GetDirectories(Path.Combine(Frozen, "vault"), "*.*.*");
+
+    /// <inheritdoc cref="FrozenUnderTest"/>
+    public static IEnumerable<string> VaultsUnderTest => Freezing is null ? Vaults : [$"{Freezing}-vault"];
+
     /// <summary>The folder that eng/freeze is making, into which tests record their files; null in any other run.</summary>
     public static string? Freezing => Environment.GetEnvironmentVariable("PBFT_FREEZING");
 
