@@ -20,9 +20,9 @@ public sealed class FrozenLocalClusterTests : IDisposable
 
     private readonly string _data = Directory.CreateTempSubdirectory("orleanspbft-frozen-").FullName;
 
-    public static TheoryData<string> Releases => FrozenFiles.Releases;
+    public static IEnumerable<TheoryDataRow<string>> Releases => RowsOf(Repository.FrozenUnderTest);
 
-    public static TheoryData<string> Harbours => FrozenFiles.Harbours;
+    public static IEnumerable<TheoryDataRow<string>> Harbours => RowsOf(Repository.HarboursUnderTest);
 
     private string Keys => Path.Combine(_data, "keys");
 
@@ -82,6 +82,11 @@ public sealed class FrozenLocalClusterTests : IDisposable
 
         Assert.Equal(before, FrozenFiles.Fingerprint(_data));
     }
+
+    /// <summary>Each row starts a silo, and CI has a budget of those.</summary>
+    private static IEnumerable<TheoryDataRow<string>> RowsOf(IEnumerable<string> releases) =>
+        from release in releases
+        select new TheoryDataRow<string>(release).NightlyUnless(Path.GetFileName(release) != "1.0.0-rc.4");
 
     private async Task RecordAsync(string path)
     {
