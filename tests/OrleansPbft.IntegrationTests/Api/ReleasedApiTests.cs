@@ -13,6 +13,7 @@ public sealed partial class ReleasedApiTests
     private static readonly Dictionary<string, string> Checksums = new()
     {
         ["1.0.0"] = "5d3b9a1fbbc4b98090a39dfb403b04afc97acc0f0fcb7506029f46125db87826",
+        ["2.0.0"] = "d099c39a989c3a6ec17070e19fd27d58407bb9dbeab9374c288cb21710a8bb20",
     };
 
     [Fact]
