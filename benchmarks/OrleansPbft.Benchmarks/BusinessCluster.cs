@@ -50,7 +50,7 @@ internal sealed class BusinessCluster(Checkout checkout, int port, bool hasProxi
         await FillAsync(calls);
         Progress.Report($"Warming up: {calls.Kind}, {calls.Features} ({checkout})");
 
-        // A method is optimized after a thousand calls. Few callers make many small batches, so that this includes
+        // A method is optimized after thousands of calls. Few callers make many small batches, so that this includes
         // the code that runs once for a batch. The first client reads too, because a second could get it throttled.
         if (!_isWarm)
         {
