@@ -50,13 +50,18 @@ internal static class DerivedListings
         return (count, size, weight);
     }
 
-    /// <summary>Returns the listings that changes of rows remove or add, each once.</summary>
-    /// <remarks>While metadata moves between two rows, both have its listings or neither does. So only the sum is valid.</remarks>
-    public static IEnumerable<RowChange> Sum(IEnumerable<RowChange> changes)
+    /// <summary>Returns the listings that changes of rows remove or add. Only their <see cref="Sum"/> is valid.</summary>
+    public static List<RowChange> Of(params ReadOnlySpan<RowChange> changes)
     {
         List<RowChange> listings = [];
         foreach (var change in changes)
             Measure(change, listings);
+        return listings;
+    }
+
+    /// <summary>Leaves one change of each listing. While metadata moves between two rows, both have its listings or neither does.</summary>
+    public static IEnumerable<RowChange> Sum(List<RowChange> listings)
+    {
         Dictionary<Row, (RowChange Change, int Count)> sums = new(listings.Count, Row.ByKey);
         foreach (var listing in listings)
         {

@@ -57,7 +57,7 @@ internal sealed class CheckpointBuilder(
             }
 
             if (header.Tables[table.Key].Name == DerivedListings.Table)
-                changed = [.. changed, .. DerivedListings.Sum(changed)];
+                changed = [.. changed, .. DerivedListings.Sum(DerivedListings.Of(changed))];
             batches.Add(new(table.Key, Apply(changed, own)));
             var growth = own.Zip(table, static (after, before) => Math.Max(0, after.Weight - before.Weight)).Sum();
             ranges.AddRange(

@@ -113,7 +113,7 @@ internal sealed class StateTable
         while (_writes.Count > savepoint.Writes)
         {
             var (before, after) = _writes.RemoveLast();
-            OnReplaced(after, by: before);
+            OnReplaced(after, by: before, isUndone: true);
         }
 
         _header = savepoint.Header;
@@ -190,7 +190,7 @@ internal sealed class StateTable
         var (rows, backlog) =
             _listings is { } open && open.Rows._committed == committed
                 ? open
-                : (committed is null ? new() : new(committed, _lease), [.. _writes.ChangesSince(0)]);
+                : (committed is null ? new() : new(committed, _lease), DerivedListings.Of(_writes.ChangesSince(0)));
         _listings = null;
         foreach (var change in DerivedListings.Sum(backlog))
             rows.Replace(change);
@@ -289,7 +289,7 @@ internal sealed class StateTable
         return row;
     }
 
-    private void OnReplaced(Row row, Row by)
+    private void OnReplaced(Row row, Row by, bool isUndone = false)
     {
         _recent.Update(by);
         if (row.IsRemoval && !by.IsRemoval)
@@ -300,10 +300,9 @@ internal sealed class StateTable
 
         Count += by.Count - row.Count;
         Size += by.Size - row.Size;
-        if (DerivesListings && DerivedListings.Measure(new(row, by)) is (var count, var size, > 0 and var weight))
-        {
-            (Count, Size, _listingsWeight) = (Count + count, Size + size, _listingsWeight + weight);
-            _listings?.Backlog.Add(new(row, by));
-        }
+        if (!DerivesListings)
+            return;
+        var (count, size, weight) = DerivedListings.Measure(new(row, by), _listings?.Backlog);
+        (Count, Size, _listingsWeight) = (Count + count, Size + size, _listingsWeight + (isUndone ? -weight : weight));
     }
 }

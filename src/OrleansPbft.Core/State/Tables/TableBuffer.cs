@@ -142,7 +142,7 @@ internal sealed class TableBuffer
             var (rows, backlog) = _listings
                 ?? (
                     new(_checkpoint, _table, cacheBytes: 0, _onDamage) { _reading = _reading },
-                    [.. _cached is null ? _sealed.Collect() : [], .. _changed.Collect()]
+                    DerivedListings.Of([.. _cached is null ? _sealed.Collect() : [], .. _changed.Collect()])
                 );
             _listings = null; // in case the memory runs out halfway
             foreach (var change in DerivedListings.Sum(backlog))
@@ -185,11 +185,10 @@ internal sealed class TableBuffer
         (Count, Size) = (Count + after.Count - before.Count, Size + after.Size - before.Size);
         ChangedWeight += after.Encoded.Length + StateRange.RowWeight;
         ChangesChecksum = (ChangesChecksum + Crc32C.Of(after.Encoded) + 1) * 0x9E3779B97F4A7C15;
-        if (DerivesListings && DerivedListings.Measure(new(before, after)) is (var count, var size, > 0 and var weight))
-        {
-            (Count, Size, ChangedWeight) = (Count + count, Size + size, ChangedWeight + weight);
-            _listings?.Backlog.Add(new(before, after));
-        }
+        if (!DerivesListings)
+            return;
+        var (count, size, weight) = DerivedListings.Measure(new(before, after), _listings?.Backlog);
+        (Count, Size, ChangedWeight) = (Count + count, Size + size, ChangedWeight + weight);
     }
 
     /// <inheritdoc cref="ChangedRows.Collect"/>

@@ -100,12 +100,24 @@ public sealed class DerivedListingsTests
         var first = _table.WrittenWeight;
         _table.CommitTo(_buffer.Tables[0]);
         var row = _table.Get("T/a"u8)!.Value;
-        var listing = Assert.Single(DerivedListings.Sum([new(Row.Removal(row.KeySpan), row)])).After;
+        var listing = Assert.Single(DerivedListings.Of(new RowChange(Row.Removal(row.KeySpan), row))).After;
 
         Assert.Equal(row.Size + listing.Size, _table.Size);
         Assert.Equal(_table.Size + (2 * StateRange.RowWeight), first);
         Assert.Equal(first, _buffer.ChangedWeight);
         Assert.Equal(default, DerivedListings.Measure(new(row, new(row.KeySpan, version: 9, row.Value.Span))));
+    }
+
+    [Fact]
+    public void A_rollback_leaves_no_weight()
+    {
+        var savepoint = _table.Save();
+        Write("a", ["x"], isJoined: true);
+        Write("a", ["y", "z"], isJoined: false);
+
+        _table.RollbackTo(savepoint);
+
+        Assert.Equal((0, 0), (_table.WrittenWeight, _table.Size));
     }
 
     [Fact]
