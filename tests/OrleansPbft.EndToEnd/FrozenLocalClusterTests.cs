@@ -83,10 +83,10 @@ public sealed class FrozenLocalClusterTests : IDisposable
         Assert.Equal(before, FrozenFiles.Fingerprint(_data));
     }
 
-    /// <summary>Each row starts a silo, and CI has a budget of those.</summary>
+    /// <summary>Each row starts a silo, and CI has a budget of those. Its other silos have the formats of 2.0.0.</summary>
     private static IEnumerable<TheoryDataRow<string>> RowsOf(IEnumerable<string> releases) =>
         from release in releases
-        select new TheoryDataRow<string>(release).NightlyUnless(Path.GetFileName(release) != "1.0.0-rc.4");
+        select new TheoryDataRow<string>(release).NightlyUnless(Path.GetFileName(release) != "2.0.0");
 
     private async Task RecordAsync(string path)
     {
