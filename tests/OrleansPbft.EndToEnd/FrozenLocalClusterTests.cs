@@ -11,7 +11,7 @@ namespace OrleansPbft.EndToEnd;
 /// A silo can start from the local-cluster directory of each earlier release (tests/README.md#frozen-files).
 /// </summary>
 /// <remarks>
-/// The keys of the first set are derived from the replicas' numbers, so its archive contains none. If a test fails, fix
+/// The replicas' keys of the first set are derived from their numbers, so its archive lacks them. If a test fails, fix
 /// the product and never change the archive.
 /// </remarks>
 public sealed class FrozenLocalClusterTests : IDisposable
@@ -95,8 +95,7 @@ public sealed class FrozenLocalClusterTests : IDisposable
             new BootstrapMarker(ConfigFolder.JournalOf(_data, replica)).Create();
         await StartAndIncrementAsync(savesState: true);
         await StartAndIncrementAsync(savesState: false);
-        Directory.Delete(Keys, recursive: true);
-        string[] unneeded = ["LOG*", "OPTIONS*", "owner", "*.new"];
+        string[] unneeded = ["replica-*.pem", "LOG*", "OPTIONS*", "owner", "*.new"];
         foreach (var file in unneeded.SelectMany(name => Directory.GetFiles(_data, name, SearchOption.AllDirectories)))
             File.Delete(file);
         await using var archive = new GZipStream(File.Create(path), CompressionLevel.SmallestSize);

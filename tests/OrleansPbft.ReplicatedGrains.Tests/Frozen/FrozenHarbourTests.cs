@@ -35,7 +35,7 @@ public sealed class FrozenHarbourTests : IDisposable
     public void The_journals_of_all_sets_replay_and_together_have_each_kind_of_row()
     {
         // A new recording may lack a short-lived row, so the earlier releases count too.
-        var harbours = Directory.GetDirectories(Path.Combine(Repository.Frozen, "harbour"), "*.*.*");
+        var harbours = Repository.ReleasesOf("harbour");
         FrozenReplay[] replays =
         [
             .. Repository

@@ -9,7 +9,7 @@ internal static class Repository
     public static string FrozenRc3 => Path.Combine(Frozen, "1.0.0-rc.3");
 
     /// <summary>The folder of each release whose files this build must read, execute and serve.</summary>
-    public static IEnumerable<string> FrozenReleases => Directory.GetDirectories(Frozen, "*.*.*").Except([FrozenRc3]);
+    public static IEnumerable<string> FrozenReleases => ReleasesOf("").Except([FrozenRc3]);
 
     /// <summary>
     /// The folders that compatibility tests check: the folder that eng/freeze is creating, or else those of all
@@ -19,16 +19,16 @@ internal static class Repository
 
     /// <summary>Likewise for the second set of each release, which eng/freeze-harbour records.</summary>
     public static IEnumerable<string> HarboursUnderTest =>
-        Freezing is null ? Directory.GetDirectories(Path.Combine(Frozen, "harbour"), "*.*.*") : [$"{Freezing}-harbour"];
+        Freezing is null ? ReleasesOf("harbour") : [$"{Freezing}-harbour"];
 
     /// <summary>The third set of each release, which eng/freeze-depot records.</summary>
-    public static IEnumerable<string> Depots => Directory.GetDirectories(Path.Combine(Frozen, "depot"), "*.*.*");
+    public static IEnumerable<string> Depots => ReleasesOf("depot");
 
     /// <inheritdoc cref="FrozenUnderTest"/>
     public static IEnumerable<string> DepotsUnderTest => Freezing is null ? Depots : [$"{Freezing}-depot"];
 
     /// <summary>The fourth set of each release, which eng/freeze-vault records.</summary>
-    public static IEnumerable<string> Vaults => Directory.GetDirectories(Path.Combine(Frozen, "vault"), "*.*.*");
+    public static IEnumerable<string> Vaults => ReleasesOf("vault");
 
     /// <inheritdoc cref="FrozenUnderTest"/>
     public static IEnumerable<string> VaultsUnderTest => Freezing is null ? Vaults : [$"{Freezing}-vault"];
@@ -37,6 +37,12 @@ internal static class Repository
     public static string? Freezing => Environment.GetEnvironmentVariable("PBFT_FREEZING");
 
     public static string Frozen => Path.Combine(Root, "tests", "frozen");
+
+    /// <summary>Lists the releases' folders of a set, whose names are their versions.</summary>
+    public static IEnumerable<string> ReleasesOf(string set) =>
+        Directory
+            .GetDirectories(Path.Combine(Frozen, set))
+            .Where(static path => char.IsAsciiDigit(Path.GetFileName(path)[0]));
 
     /// <summary>Lists the files in a folder and its subfolders, without those that builds and tools have made.</summary>
     public static IEnumerable<string> FilesBelow(string folder, string pattern = "*") =>
