@@ -14,7 +14,7 @@ function partsOf(receipt: string): unknown[] {
   return [format, entry, JSON.parse(certificates), rest];
 }
 
-for (const release of ['1.0.0-rc.3', '1.0.0-rc.4']) {
+for (const release of ['1.0.0-rc.3', '1.0.0-rc.4', '2.0.0']) {
   test(`the receipts of ${release} verify with its first and its last cluster file`, async () => {
     const last = readShared(`frozen/${release}/cluster.json`);
     for (const file of [last, JSON.stringify({ ...(JSON.parse(last) as object), epochs: [] })]) {
