@@ -2,7 +2,6 @@ using System.Text.Json;
 using OrleansPbft.Client;
 using OrleansPbft.GrainStore;
 using OrleansPbft.ReplicatedGrains;
-using OrleansPbft.Security;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.Attacks;

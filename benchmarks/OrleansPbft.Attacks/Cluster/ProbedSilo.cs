@@ -5,7 +5,6 @@ using Microsoft.Extensions.Hosting;
 using OrleansPbft.Core;
 using OrleansPbft.GrainStore;
 using OrleansPbft.Node;
-using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Server;
 
 namespace OrleansPbft.Attacks;

@@ -1,6 +1,5 @@
 using OrleansPbft.Core;
 using OrleansPbft.GrainStore;
-using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Services.Tests;
 

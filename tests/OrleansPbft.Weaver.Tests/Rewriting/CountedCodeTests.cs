@@ -1,5 +1,4 @@
 using OrleansPbft.GrainStore;
-using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Weaver.Tests;
 

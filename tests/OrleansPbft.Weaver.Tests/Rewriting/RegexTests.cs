@@ -1,6 +1,5 @@
 using System.Text.RegularExpressions;
 using OrleansPbft.GrainStore;
-using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Weaver.Tests;
 

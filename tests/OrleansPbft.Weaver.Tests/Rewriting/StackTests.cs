@@ -1,6 +1,5 @@
 using System.Runtime.CompilerServices;
 using OrleansPbft.GrainStore;
-using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.Weaver.Tests;

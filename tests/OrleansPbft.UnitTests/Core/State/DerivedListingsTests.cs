@@ -1,5 +1,4 @@
 using System.Text;
-using OrleansPbft.Tests;
 
 namespace OrleansPbft.Core.Tests;
 

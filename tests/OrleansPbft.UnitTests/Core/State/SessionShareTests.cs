@@ -1,5 +1,4 @@
 using System.Buffers;
-using OrleansPbft.Core;
 using OrleansPbft.Services;
 using OrleansPbft.Tests;
 

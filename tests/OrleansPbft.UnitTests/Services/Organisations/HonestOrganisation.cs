@@ -1,7 +1,6 @@
 using System.Text.Json;
 using OrleansPbft.Client;
 using OrleansPbft.GrainStore;
-using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Simulator.Grains;
 using static OrleansPbft.Services.Tests.Organisations.FederationUnderTest;
 using static OrleansPbft.Tests.TestMembers;

@@ -3,7 +3,6 @@ using System.Text;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.GrainStore;
-using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Simulator.Grains;
 using OrleansPbft.Tests;
 using static OrleansPbft.Services.Tests.Organisations.FederationUnderTest;
