@@ -86,9 +86,16 @@ internal sealed class Customer(IGrainFactory grains, IServer server, IHostApplic
         for (var attempt = 0; attempt < 100; attempt++)
         {
             await Task.Delay(100, stop);
-            var events = await EventListDocument.FetchAsync(address, cancellationToken: stop);
-            if (events.Items.FirstOrDefault(what => what.Kind == kind) is { } found)
-                return found.Text;
+            try
+            {
+                var events = await EventListDocument.FetchAsync(address, cancellationToken: stop);
+                if (events.Items.FirstOrDefault(what => what.Kind == kind) is { } found)
+                    return found.Text;
+            }
+            catch (PbftConnectionException slow) // the first request builds all routes, which takes long on a busy machine
+            {
+                Console.WriteLine($"  Asking again: {slow.Message}");
+            }
         }
 
         return null;
